@@ -123,7 +123,7 @@ marks! {
     EpochsCaughtUp = "a member continued across several epochs",
     ExportInterrupted = "the source of a running migration became the primary again",
     FailoverAborted = "a FAILOVER was aborted, or ran out of time, while writes waited",
-    StruckWhileUnloaded = "a fault struck while a member's data was only in its files",
+    Unloaded = "a member dropped its data from memory",
     ElectionOfSeveralSets = "an election had to cover several sets of members",
     PreferredNodeBehind = "the preferred node of an election had a shorter log than the winner",
     FencedFarBehind = "a migration raised its fence although the target was far behind",
@@ -152,19 +152,27 @@ marks! {
 #[cfg(madsim)]
 mod simulated {
     use super::Mark;
-    use std::cell::RefCell;
+    use std::cell::{Cell, RefCell};
 
     type Injector = Box<dyn FnMut(Mark) -> bool>;
+    type Watcher = fn(&'static str);
 
     thread_local! {
         static COUNTS: RefCell<[u64; Mark::ALL.len()]> = const { RefCell::new([0; Mark::ALL.len()]) };
         static INJECTOR: RefCell<Option<Injector>> = const { RefCell::new(None) };
+        static WATCHER: Cell<Watcher> = const { Cell::new(|_| {}) };
     }
 
     impl Mark {
-        /// Counts it.
+        /// Counts it, and tells the watcher.
         pub fn note(self) {
             COUNTS.with_borrow_mut(|counts| counts[self as usize] += 1);
+            WATCHER.get()(Self::ALL[self as usize]);
+        }
+
+        /// Gives `watcher` the description of each mark, at the moment at which it comes.
+        pub fn watch(watcher: Watcher) {
+            WATCHER.set(watcher);
         }
 
         /// Draws whether the outcome happens now, and counts it if so.

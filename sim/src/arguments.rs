@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail};
 
-use crate::options::{Course, LastingChoice, Scenario};
+use crate::options::Scenario;
 
 /// What to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,9 +20,7 @@ pub enum SimTask {
     CheckReplay(Range<u64>),
     /// `mutants A..B`.
     Mutants(Range<u64>),
-    /// `canaries A..B`: the toy's mistakes alone.
-    Canaries(Range<u64>),
-    /// `score A..B`.
+    /// `score A..B`: a run that also prints how often it reached each point.
     Score(Range<u64>),
     /// `regressions`: the seeds of `sim/seeds.txt`.
     Regressions,
@@ -43,27 +41,39 @@ pub struct SimArguments {
     pub html: Option<PathBuf>,
     /// `--reach-all`: a campaign must use every command and directive.
     pub must_reach_all: bool,
-    /// `--lasting[=NAME]`.
-    pub lasting: LastingChoice,
+    /// `--list`: a campaign prints the arguments of each timeline.
+    pub lists: bool,
+    /// `--with PART,PART` and `--lasting[=NAME]`: the parts to add.
+    pub with: Vec<String>,
     /// `--without PART,PART`: the parts to remove.
     pub without: Vec<String>,
 }
 
 /// How to call it.
-pub const USAGE: &str =
-    "cargo sim -- run --seeds A..B [--reach-all] | replay SEED [--trace] [--html FILE] | shrink SEED
-    | check-replay A..B | mutants A..B | canaries A..B | score A..B | regressions
+const USAGE: &str = "run --seeds A..B [--reach-all] [--list] | replay SEED [--trace] [--html FILE] | shrink SEED
+    | check-replay A..B | mutants A..B | score A..B | regressions
     [--workload FILE.lua [--topology node | replicas:2 | group:3 | cluster:3x2] [--config FILE]]
-    [--scenario node | mixed | swarm | toy | replication | replication-NAME | group | group-NAME | cluster | cluster-NAME |
-     mishaps | engine | engine-NAME | search | search-NAME | excess-NAME |
-                mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART] [--lasting[=NAME]]";
+    [--scenario mixed | node | swarm | replication | group | cluster | mishaps | engine | search | a planted mistake]
+    [--jobs N] [--with PART,PART] [--without PART,PART] [--lasting[=NAME]]";
+
+/// The words that start the simulator, for the lines that a person shall type.
+pub fn program() -> String {
+    let is_under_cargo = std::env::var_os("CARGO_MANIFEST_DIR").is_some();
+    std::env::args().next().filter(|_| !is_under_cargo).map_or("cargo sim --".to_owned(), |path| quoted(&path))
+}
+
+/// A word as a shell needs it.
+pub fn quoted(word: &str) -> String {
+    let is_plain = word.chars().all(|letter| letter.is_alphanumeric() || "-_./:,+".contains(letter));
+    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
 
 /// Reads the words after the program's name.
 pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArguments> {
     let (mut positional, mut seeds, mut without) = (Vec::new(), None, Vec::new());
     let (mut scenario, mut jobs, mut trace) = (Scenario::Node, 2, false);
     let (mut html, mut must_reach_all) = (None, false);
-    let mut lasting = LastingChoice::Share;
+    let (mut lists, mut with) = (false, Vec::new());
     while let Some(word) = words.next() {
         let mut value = || words.next().with_context(|| format!("{word} needs a value"));
         match word.as_str() {
@@ -73,14 +83,13 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArgum
             "--without" => without.extend(value()?.split(',').map(str::to_owned)),
             "--html" => html = Some(PathBuf::from(value()?)),
             "--reach-all" => must_reach_all = true,
-            "--lasting" => lasting = LastingChoice::All,
+            "--with" => with.extend(value()?.split(',').map(str::to_owned)),
+            "--list" => lists = true,
             "--trace" => trace = true,
             // The alias in .cargo/config.toml already ends cargo's own options, and people end them again.
             "--" => {}
-            _ => match word.strip_prefix("--lasting=") {
-                Some(name) => lasting = LastingChoice::Only(name.parse()?),
-                None => positional.push(word),
-            },
+            _ if word.split('=').next() == Some("--lasting") => with.push(word[2..].to_owned()),
+            _ => positional.push(word),
         }
     }
     let task = match positional.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
@@ -90,34 +99,19 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArgum
         ["check-replay", seeds] => SimTask::CheckReplay(range(seeds)?),
         ["regressions"] => SimTask::Regressions,
         ["mutants", seeds] => SimTask::Mutants(range(seeds)?),
-        ["canaries", seeds] => SimTask::Canaries(range(seeds)?),
         ["score", seeds] => SimTask::Score(range(seeds)?),
-        _ => bail!("{USAGE}"),
+        _ => bail!("{} {USAGE}", program()),
     };
     if html.is_some() && !matches!(task, SimTask::Replay(_)) {
         bail!("--html needs `replay SEED`");
     }
-    if must_reach_all && !matches!(task, SimTask::Run(_)) {
-        bail!("--reach-all needs `run --seeds A..B`");
+    if (must_reach_all || lists) && !matches!(task, SimTask::Run(_)) {
+        bail!("--reach-all and --list need `run --seeds A..B`");
     }
-    if lasting != LastingChoice::Share {
-        check_lasting(&task, scenario, lasting)?;
+    if !with.is_empty() && task == SimTask::Regressions {
+        bail!("each regression names its own parts");
     }
-    Ok(SimArguments { task, scenario, jobs, trace, html, must_reach_all, lasting, without })
-}
-
-fn check_lasting(task: &SimTask, scenario: Scenario, choice: LastingChoice) -> anyhow::Result<()> {
-    if matches!(task, SimTask::Regressions | SimTask::Mutants(_) | SimTask::Canaries(_)) {
-        bail!("--lasting needs run, replay, shrink, check-replay or score");
-    }
-    match (scenario, choice) {
-        (Scenario::Replication(_), LastingChoice::Only(fault)) if !fault.fits(Course::Replication) => {
-            bail!("the lasting fault {fault} needs a group")
-        }
-        (Scenario::Node | Scenario::Mixed | Scenario::Engine(_) | Scenario::Search(None), _) => Ok(()),
-        (Scenario::Replication(_) | Scenario::Group(_) | Scenario::Cluster(_), _) => Ok(()),
-        _ => bail!("--lasting needs the scenario node, mixed, replication, group, cluster, engine or search"),
-    }
+    Ok(SimArguments { task, scenario, jobs, trace, html, must_reach_all, lists, with, without })
 }
 
 fn range(text: &str) -> anyhow::Result<Range<u64>> {
@@ -134,22 +128,13 @@ mod tests {
     }
 
     #[test]
-    fn a_lasting_fault_is_taken_only_where_it_has_an_effect() {
-        for word in ["--lasting", "--lasting=cut-bus"] {
-            assert_eq!(read(&format!("replay 7 {word}")).unwrap().lasting.argument().unwrap(), word);
-        }
-        for wrong in ["replay 7 --lasting=", "replay 7 --lasting --scenario toy", "regressions --lasting"] {
-            assert!(read(wrong).is_err(), "{wrong}");
-        }
-    }
-
-    #[test]
     fn tasks_and_options_in_any_order() {
         let arguments = read("run --jobs 3 --seeds 5..9").unwrap();
         assert_eq!(arguments.task, SimTask::Run(5..9));
         assert_eq!(arguments.jobs, 3);
         assert_eq!(read("-- --trace replay 7").unwrap().task, SimTask::Replay(7));
         assert_eq!(read("replay 7 --without cuts,bank").unwrap().without, ["cuts", "bank"]);
+        assert_eq!(read("replay 7 --with bank --lasting=deaf").unwrap().with, ["bank", "lasting=deaf"]);
         assert_eq!(read("shrink 7").unwrap().task, SimTask::Shrink(7));
         assert_eq!(read("check-replay 0..2").unwrap().task, SimTask::CheckReplay(0..2));
         assert_eq!(read("mutants 0..2").unwrap().task, SimTask::Mutants(0..2));

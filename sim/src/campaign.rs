@@ -1,5 +1,6 @@
 //! Runs many seeds, each in a fresh process, because a simulation leaves state that would change the next.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write};
 use std::ops::Range;
@@ -11,17 +12,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 
-use crate::coverage::Coverage;
-use crate::features::FeaturePairs;
-use crate::group::{MENDED_FAULTS, OPEN_FAULTS, OpenFault, orders};
-use crate::options::{LastingChoice, LastingFault, Scenario, TimelineOptions};
-use crate::runner::{TALLY, TimelineResult};
+use crate::arguments::{self, SimArguments, SimTask, program};
+use crate::options::{Scenario, TimelineOptions};
+use crate::report::CampaignReport;
+use crate::runner::{MOMENTS, TimelineResult};
+use crate::steering::RareMoments;
 use crate::subprocess;
-use crate::swarm::reach;
-use crate::tally::{STOCK, TimelineTally};
 
-/// Where each campaign leaves a line.
-const LEDGER: &str = "target/sim/ledger.txt";
+/// After so many seeds, a campaign runs a third as many branches.
+const ROUND: usize = 36;
 /// A task that spins stops the simulated clock, so only real time can end it. The longest timelines take 15 seconds of CPU, and beside
 /// other stages of the gate they get a tenth of a processor.
 const SEED_TIME_MAX: Duration = Duration::from_secs(600);
@@ -35,87 +34,104 @@ pub struct CampaignPlan {
     pub jobs: usize,
     /// The parts removed from each timeline.
     pub without: Vec<String>,
-    /// Which timelines get a lasting fault.
-    pub lasting: LastingChoice,
+    /// The parts added to each timeline.
+    pub with: Vec<String>,
     /// Where the processes run, if not here.
     pub directory: Option<PathBuf>,
     /// Whether the campaign fails unless it uses every command and directive.
     pub must_reach_all: bool,
+    /// Whether it prints the arguments of each timeline.
+    pub lists: bool,
+    /// Whether it prints how often it has reached each point.
+    pub counts_points: bool,
     /// Further arguments for each seed's process.
     pub passed_on: Vec<String>,
 }
 
 impl CampaignPlan {
-    /// The line that replays a seed.
-    pub fn replay_line(&self, seed: u64) -> String {
-        let mut line = format!("cargo sim -- replay {seed} --scenario {}", self.scenario);
-        if !self.without.is_empty() {
-            line += &format!(" --without {}", self.without.join(","));
-        }
-        if let Some(argument) = self.lasting.argument() {
-            line += &format!(" {argument}");
-        }
-        line
+    /// The plan that the command line asks for.
+    pub fn of(arguments: &SimArguments) -> Self {
+        let SimArguments { task, scenario, jobs, must_reach_all, lists, with, without, .. } = arguments.clone();
+        let (counts_points, directory, passed_on) = (matches!(task, SimTask::Score(_)), None, Vec::new());
+        Self { scenario, jobs, without, with, directory, must_reach_all, lists, counts_points, passed_on }
     }
 
-    /// The options of a seed, without the removed parts.
-    pub fn options(&self, seed: u64) -> anyhow::Result<TimelineOptions> {
-        let mut options = TimelineOptions::draw_with(seed, self.scenario, self.lasting);
-        for part in &self.without {
-            options.without(part)?;
+    /// The arguments that replay a seed.
+    fn arguments(&self, seed: u64) -> Vec<String> {
+        let mut words = vec!["replay".into(), seed.to_string(), "--scenario".into(), self.scenario.to_string()];
+        for (option, parts) in [("--with", &self.with), ("--without", &self.without)] {
+            if !parts.is_empty() {
+                words.extend([option.to_owned(), parts.join(",")]);
+            }
         }
+        words
+    }
+
+    /// The line that replays a seed.
+    pub fn replay_line(&self, seed: u64) -> String {
+        format!("{} {}", program(), self.arguments(seed).join(" "))
+    }
+
+    /// The options of a seed, with the added parts and without the removed ones.
+    pub fn options(&self, seed: u64) -> anyhow::Result<TimelineOptions> {
+        let with: Vec<&str> = self.with.iter().map(String::as_str).collect();
+        let mut options = TimelineOptions::draw_with(seed, self.scenario, &with)?;
+        self.without.iter().try_for_each(|part| options.without(part))?;
         Ok(options)
     }
 
     /// Runs one seed to its end, in a process of its own.
     pub fn one(&self, seed: u64) -> anyhow::Result<Output> {
-        let program = std::env::current_exe().context("find this program")?;
-        let mut command = Command::new(program);
-        command.args(["replay", &seed.to_string(), "--scenario", &self.scenario.to_string()]);
-        command.args(&self.passed_on);
-        if !self.without.is_empty() {
-            command.args(["--without", &self.without.join(",")]);
-        }
-        command.args(self.lasting.argument());
+        let mut command = Command::new(std::env::current_exe().context("find this program")?);
+        command.args(self.arguments(seed)).args(&self.passed_on);
         if let Some(directory) = &self.directory {
             command.current_dir(directory);
         }
         subprocess::output_within(command, SEED_TIME_MAX).context("run a process for a seed")
     }
 
-    /// Runs every seed, `jobs` at a time, and hands each one's output to `judge` in order, until `judge` ends the campaign.
+    /// Runs every seed, and hands each one's output to `judge` in order, until `judge` ends the campaign.
     pub fn each(
         &self,
         seeds: impl Iterator<Item = u64>,
         mut judge: impl FnMut(u64, &Output) -> Enough,
     ) -> anyhow::Result<()> {
-        let seeds: Vec<u64> = seeds.collect();
-        anyhow::ensure!(!seeds.is_empty(), "there is no seed to run");
+        let timelines: Vec<_> = seeds.map(|seed| (self, seed)).collect();
+        anyhow::ensure!(!timelines.is_empty(), "there is no seed to run");
+        self.each_of(&timelines, |_, seed, output| judge(seed, output))
+    }
+
+    /// The same for seeds that each have their own plan. `jobs` of them run at a time.
+    fn each_of(
+        &self,
+        timelines: &[(impl Borrow<Self> + Sync, u64)],
+        mut judge: impl FnMut(&Self, u64, &Output) -> Enough,
+    ) -> anyhow::Result<()> {
         let next = AtomicUsize::new(0);
         std::thread::scope(|scope| {
             // Dropping the receiver ends the workers.
             let (sender, outputs) = mpsc::channel();
             for _ in 0..self.jobs.max(1) {
-                let (sender, seeds, next) = (sender.clone(), &seeds, &next);
+                let (sender, next) = (sender.clone(), &next);
                 scope.spawn(move || {
                     loop {
                         let index = next.fetch_add(1, Ordering::Relaxed);
-                        let Some(seed) = seeds.get(index) else { return };
-                        if sender.send((index, self.one(*seed))).is_err() {
+                        let Some((plan, seed)) = timelines.get(index) else { return };
+                        if sender.send((index, plan.borrow().one(*seed))).is_err() {
                             return;
                         }
                     }
                 });
             }
             let mut early = BTreeMap::new();
-            for (index, seed) in seeds.iter().enumerate() {
+            for (index, (plan, seed)) in timelines.iter().enumerate() {
                 let output = loop {
                     if let Some(output) = early.remove(&index) {
                         break output;
                     }
                     early.extend([outputs.recv()?]);
                 };
-                if judge(*seed, &output?) == Enough::Yes {
+                if judge(plan.borrow(), *seed, &output?) == Enough::Yes {
                     break;
                 }
             }
@@ -138,18 +154,19 @@ pub fn ending_of(output: &Output) -> TimelineResult {
     if subprocess::was_late(output) { TimelineResult::Stuck } else { TimelineResult::of_code(output.status.code()) }
 }
 
-/// The tally that a seed's process printed, if any.
-pub fn tally_of(output: &Output) -> Option<TimelineTally> {
-    let text = String::from_utf8_lossy(&output.stdout);
-    text.lines().find_map(|line| line.strip_prefix(TALLY)?.parse().ok())
+/// The rest of the line with this prefix that a seed's process has printed.
+pub fn printed(output: &Output, prefix: &str) -> Option<String> {
+    String::from_utf8_lossy(&output.stdout).lines().find_map(|line| Some(line.strip_prefix(prefix)?.to_owned()))
 }
 
 /// A bar on the terminal, and nothing elsewhere.
 pub struct CampaignProgress {
     began: Instant,
     total: u64,
-    done: u64,
-    failed: u64,
+    /// The timelines that have ended.
+    pub done: u64,
+    /// Those that have failed.
+    pub failed: u64,
 }
 
 impl CampaignProgress {
@@ -187,137 +204,50 @@ impl CampaignProgress {
     }
 }
 
-/// Runs seeds, reports those that found something and what no seed reached. Returns the gravest ending.
-pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
+/// Runs the seeds, and between them branches of those that have come to a rare moment. Returns the gravest ending.
+pub fn run(seeds: Range<u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
     let seeds: Vec<u64> = seeds.collect();
-    let mut progress = CampaignProgress::new(seeds.len() as u64);
-    let (mut worst, mut coverage) = (TimelineResult::Passed, Coverage::default());
-    let mut open = 0;
-    let mut pairs = FeaturePairs::default();
-    plan.each(seeds.iter().copied(), |seed, output| {
-        let ending = ending_of(output);
-        progress.step(ending.is_failure());
-        open += u64::from(ending == TimelineResult::Open);
-        let mut tally = tally_of(output);
-        if let Some(tally) = &mut tally {
-            pairs.take_from(tally);
+    plan.options(*seeds.first().context("there is no seed to run")?)?;
+    let mut report = CampaignReport::new(seeds.len() + seeds.len() / 3);
+    let mut note = |plan: &CampaignPlan, seed, output: &Output| {
+        if plan.lists {
+            println!("timeline: {}", plan.arguments(seed).join(" "));
         }
-        coverage.note(tally.as_ref());
-        if ending.is_failure() {
-            report(seed, plan, ending, output);
-            worst = if worst.code() > ending.code() { worst } else { ending };
-        }
+        report.note(plan, seed, output);
+        Enough::No
+    };
+    let mut moments = RareMoments::default();
+    for round in seeds.chunks(ROUND) {
+        plan.each(round.iter().copied(), |seed, output| {
+            if let Some(names) = printed(output, MOMENTS).filter(|_| !ending_of(output).is_failure()) {
+                moments.keep(seed, names.split_terminator('|'));
+            }
+            note(plan, seed, output)
+        })?;
+        let branches = (0..round.len() / 3).filter_map(|_| moments.next_branch()).map(|(seed, branch)| {
+            let with = [&plan.with[..], &[format!("branch:{branch}")]].concat();
+            (CampaignPlan { with, ..plan.clone() }, seed)
+        });
+        plan.each_of(&branches.collect::<Vec<_>>(), &mut note)?;
+    }
+    report.print_reach(plan);
+    Ok(report.finish())
+}
+
+/// Each line of `sim/seeds.txt` that begins with a seed must pass.
+pub fn regressions(plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
+    let mut timelines = Vec::new();
+    for line in include_str!("../seeds.txt").lines().filter(|line| line.starts_with(char::is_numeric)) {
+        let arguments = arguments::parse(["replay"].into_iter().chain(line.split(' ')).map(str::to_owned))?;
+        let SimTask::Replay(seed) = arguments.task else { unreachable!("the words begin with replay") };
+        timelines.push((CampaignPlan::of(&arguments), seed));
+    }
+    let mut report = CampaignReport::new(timelines.len());
+    plan.each_of(&timelines, |plan, seed, output| {
+        report.note(plan, seed, output);
         Enough::No
     })?;
-    let sum = &coverage.sum;
-    let counts: Vec<String> = sum.fired.iter().map(|(class, times)| format!("{class} {times}")).collect();
-    println!("faults while an operation was under way: {}", counts.join(", "));
-    println!("timelines that each class struck: {}", coverage.classes());
-    if plan.scenario == Scenario::Node {
-        println!("{}", coverage.missed());
-    }
-    let cells = sum.reached.iter().filter_map(|(point, times)| Some(format!("{} {times}", point.strip_prefix(STOCK)?)));
-    println!("items of the stock that were compared: {}", cells.collect::<Vec<_>>().join(", "));
-    println!("marks that never came: {:?}", coverage.missing_marks(plan.scenario));
-    let is_whole_mix = plan.without.is_empty() && plan.lasting == LastingChoice::Share;
-    if is_whole_mix && coverage.fails_on_marks(plan.scenario) && worst == TimelineResult::Passed {
-        println!("The campaign fails, because one of this length must reach every mark.");
-        worst = TimelineResult::Broken;
-    }
-    if plan.must_reach_all {
-        let missing = reach::missing(&sum.used);
-        println!("{} commands and directives used; never used and without an excuse: {missing:?}", sum.used.len());
-        if !missing.is_empty() && worst == TimelineResult::Passed {
-            worst = TimelineResult::Broken;
-        }
-    }
-    if plan.scenario == Scenario::Mixed {
-        let missing = [pairs.missing(), orders::missing(sum)].concat();
-        println!("timelines in which two features met:\n{pairs}pairs and orders that never came: {missing:?}");
-        if plan.must_reach_all && !missing.is_empty() && worst == TimelineResult::Passed {
-            worst = TimelineResult::Broken;
-        }
-    }
-    let TimelineTally { operations, linearized, undecided, serialized, searched, .. } = sum;
-    println!(
-        "{operations} operations answered, {linearized} judged for linearizability, {undecided} undecided, {serialized} steps of \
-         transactions judged for serializability, {searched} answers of queries judged"
-    );
-    for OpenFault { name, story, .. } in OPEN_FAULTS {
-        if let Some(timelines) = sum.open.get(*name) {
-            println!("open fault {name} in {timelines} timelines: {story}");
-        }
-    }
-    let summary = format!(
-        "{} seeds of {}, {} failed, {open} met an open fault of the server, {:.0} a minute",
-        progress.done,
-        plan.scenario,
-        progress.failed,
-        progress.per_minute()
-    );
-    println!("{summary}");
-    note_in_ledger(&format!("{}: {summary}; {sum}; timelines: {}", seeds_line(&seeds), coverage.classes()));
-    println!("{} passed, {} failed", progress.done - progress.failed - open, progress.failed);
-    Ok(worst)
-}
-
-fn seeds_line(seeds: &[u64]) -> String {
-    match seeds {
-        [first, .., last] => format!("{first}..{}", last + 1),
-        [one] => format!("{one}"),
-        [] => "none".into(),
-    }
-}
-
-/// Leaves a line about a campaign, with the commit that it ran on. Where there is no such place, nothing is lost but the line.
-#[allow(clippy::disallowed_methods, reason = "a file of the campaign's, outside of every simulation")]
-pub fn note_in_ledger(what: &str) {
-    let commit = Command::new("git").args(["rev-parse", "--short", "HEAD"]).output();
-    let commit = commit.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned()).unwrap_or_default();
-    let opened = std::fs::OpenOptions::new().create(true).append(true).open(LEDGER);
-    if let Ok(mut ledger) = opened {
-        let _ = writeln!(ledger, "{commit} {what}");
-    }
-}
-
-/// The seed of each open fault must still show it, and those of mended faults and of `sim/seeds.txt` must pass.
-pub fn regressions(plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
-    let mut is_as_listed = true;
-    for fault in OPEN_FAULTS {
-        is_as_listed &= is_still_open(fault, plan)?;
-    }
-    for &(seed, lasting) in MENDED_FAULTS {
-        let plan = plan_under(lasting, plan);
-        let output = plan.one(seed)?;
-        if ending_of(&output).is_failure() {
-            report(seed, &plan, ending_of(&output), &output);
-            is_as_listed = false;
-        }
-    }
-    let mishaps = CampaignPlan { scenario: Scenario::Mishaps, ..plan.clone() };
-    is_as_listed &= !run(crate::focus::mishap_regressions(), &mishaps)?.is_failure();
-    let ending = run(crate::focus::regressions().map(|(seed, _)| seed), plan)?;
-    Ok(if is_as_listed || ending.is_failure() { ending } else { TimelineResult::Broken })
-}
-
-fn plan_under(lasting: LastingFault, plan: &CampaignPlan) -> CampaignPlan {
-    CampaignPlan { scenario: Scenario::Group(None), lasting: LastingChoice::Only(lasting), ..plan.clone() }
-}
-
-fn is_still_open(fault: &OpenFault, plan: &CampaignPlan) -> anyhow::Result<bool> {
-    let (seed, lasting) = fault.shown_by;
-    let plan = plan_under(lasting, plan);
-    let output = plan.one(seed)?;
-    let ending = ending_of(&output);
-    let is_shown =
-        ending == TimelineResult::Open && tally_of(&output).is_some_and(|tally| tally.open.contains_key(fault.name));
-    if is_shown {
-        println!("open fault {}: `{}`", fault.name, plan.replay_line(seed));
-    } else {
-        println!("The seed of the open fault {} ends otherwise. If the fault is mended, remove its entry.", fault.name);
-        report(seed, &plan, ending, &output);
-    }
-    Ok(is_shown)
+    Ok(report.finish())
 }
 
 /// Prints a seed's result, its output, and the command that replays it.
@@ -332,11 +262,9 @@ pub fn report(seed: u64, plan: &CampaignPlan, ending: TimelineResult, output: &O
 
 /// Tests the simulator: how many seeds it takes to find each planted mistake. All must be found, each by a timeline that
 /// passes without the mistake.
-pub fn mutants(
-    seeds: &Range<u64>,
-    scenarios: impl Iterator<Item = Scenario>,
-    plan: &CampaignPlan,
-) -> anyhow::Result<TimelineResult> {
+pub fn mutants(seeds: &Range<u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
+    let scenarios = plan.scenario.mistakes();
+    anyhow::ensure!(!scenarios.is_empty(), "the scenario {} has no planted mistakes", plan.scenario);
     let (mut counts, mut missed) = (Vec::new(), 0);
     for scenario in scenarios {
         let plan = CampaignPlan { scenario, ..plan.clone() };
@@ -367,9 +295,7 @@ pub fn mutants(
     }
     counts.sort_unstable();
     let median = counts.get(counts.len() / 2).copied().unwrap_or(0);
-    let summary = format!("{} planted mistakes, {missed} not found, median {median} timelines", counts.len());
-    println!("{summary}");
-    note_in_ledger(&format!("mutants {}..{}: {summary}", seeds.start, seeds.end));
+    println!("{} planted mistakes, {missed} not found, median {median} timelines", counts.len());
     println!("{} passed, {missed} failed", counts.len() - missed as usize);
     Ok(if missed == 0 { TimelineResult::Passed } else { TimelineResult::Broken })
 }

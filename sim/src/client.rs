@@ -92,6 +92,11 @@ impl SimClient {
         Self { needs_primary: true, ..self }
     }
 
+    /// The node of the last connection.
+    pub fn node(&self) -> usize {
+        self.node
+    }
+
     /// Whether requests can be sent.
     pub fn is_connected(&self) -> bool {
         self.stream.is_some() && self.node == self.target.load(Ordering::Relaxed)
@@ -210,6 +215,9 @@ impl SimClient {
         let mut bytes = Vec::new();
         for words in requests {
             encode_command(&mut bytes, words.iter().copied());
+        }
+        if self.needs_primary && !self.is_connected() {
+            self.disconnect();
         }
         let stream = self.stream.as_mut().ok_or(ErrorKind::NotConnected)?;
         self.under_way.extend(requests.iter().map(|words| recording::sent(address_of(self.node), words)));

@@ -61,6 +61,8 @@ crate::named_enum! {
         Twin = "twin",
         /// Faults and requests are aimed at short moments of the protocols.
         AimedFaults = "aimed-faults",
+        /// A fault strikes at a rare moment of a node.
+        Ambushes = "ambushes",
         /// Shards stay held while other tasks run.
         BusyShards = "busy-shards",
         /// A call of a disk has failed.
@@ -89,16 +91,17 @@ impl Feature {
 
     /// Whether the two never act at the same time. `later` is declared after `self`.
     fn excludes(self, later: Self) -> bool {
-        use Feature::{Administration, AimedFaults, BusyShards, FailingEngine, MemoryLimit};
+        use Feature::{Administration, AimedFaults, Ambushes, BusyShards, FailingEngine, MemoryLimit};
         use Feature::{Async, Cluster, Group, Lasting, Node, Orders, Procedure, Quorum, Replicas};
         use Feature::{Names, Twin};
         // The bounds of a lasting fault allow for no second cause of refusals or elections.
-        let is_second_fault = matches!((self, later), (FailingEngine | MemoryLimit | Orders | AimedFaults, Lasting));
+        let is_second_fault =
+            matches!((self, later), (FailingEngine | MemoryLimit | Orders | AimedFaults | Ambushes, Lasting));
         // A procedure begins after healing, while all copies are equal.
         let precedes_procedure = matches!(
             (self, later),
             (FailingEngine | MemoryLimit | Administration | Orders, Procedure)
-                | (Procedure, AimedFaults | BusyShards | Lasting)
+                | (Procedure, AimedFaults | Ambushes | BusyShards | Lasting)
         );
         let is_impossible = matches!(
             (self, later),

@@ -8,6 +8,7 @@
 #![allow(clippy::wildcard_enum_match_arm, reason = "a client treats every reply it did not expect alike")]
 
 pub mod arguments;
+pub mod audit;
 pub mod busy;
 #[cfg(madsim)]
 pub mod campaign;
@@ -24,7 +25,6 @@ pub mod disk;
 pub mod engine;
 pub mod features;
 pub mod flawed;
-pub mod focus;
 #[cfg(madsim)]
 pub mod group;
 pub mod judge;
@@ -37,23 +37,23 @@ pub mod random;
 pub mod recording;
 #[cfg(madsim)]
 pub mod replication;
+#[cfg(madsim)]
+mod report;
 pub mod request;
 #[cfg(madsim)]
 pub mod rules;
 #[cfg(madsim)]
 pub mod runner;
 pub mod scenario;
-#[cfg(madsim)]
-pub mod score;
 pub mod settings;
 #[cfg(madsim)]
 pub mod shrink;
+pub mod steering;
 pub mod subprocess;
 pub mod swarm;
 pub mod tally;
 #[cfg(madsim)]
 pub mod timeline;
-pub mod toy;
 pub mod trace;
 pub mod trouble;
 #[cfg(madsim)]

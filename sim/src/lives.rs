@@ -8,11 +8,12 @@ use simurgh_kernel::simulation::Task;
 use simurgh_kernel::time;
 
 use crate::director::Steps;
-use crate::disk::{DiskDamage, DiskFaults, INJECTED, SimDisk};
+use crate::disk::{DiskFaults, INJECTED};
 use crate::flawed::FlawedDisk;
-use crate::options::{Crash, Flaw, Scenario};
+use crate::options::{Crash, Scenario};
 use crate::random::SeededRandom;
 use crate::settings::{PersistenceSettings, persistence_settings};
+use crate::steering::moments;
 use crate::tally;
 use crate::timeline::{CLIENTS, PATIENCE};
 use crate::world::{Finding, SimNode, SimWorld};
@@ -57,17 +58,22 @@ impl Steps for ServerMachine {
         self.start();
     }
 
-    /// Every life but the last ends in a crash.
+    /// Every life but the last ends in a crash. An ambush only chooses its moment, because the judges must know its kind.
     async fn take_step(&mut self, number: usize) {
+        self.random = self.world.random_from_now("crashes");
         // Now and then it has hardly started.
         let life_ms_max = if self.random.chance(4) { SHORT_MS } else { self.world.options.life_ms_max };
         let life_us = self.random.below(life_ms_max * 1000);
+        let deadline_ns = time::monotonic_ns() + life_us * 1000;
         self.live(Duration::from_micros(life_us)).await;
+        moments::set_open(false);
         match self.world.options.crashes[number] {
             Crash::Shutdown => self.shut_down().await,
             Crash::Rot => self.rot().await,
             crash @ (Crash::Kill | Crash::Power | Crash::Wipe) => {
-                self.hang().await;
+                if time::monotonic_ns() >= deadline_ns {
+                    self.hang().await;
+                }
                 self.crash(crash);
             }
         }
@@ -135,23 +141,13 @@ impl ServerMachine {
     }
 
     fn start(&mut self) {
-        let disk = self.node.platter.mount();
-        let (mode, address) = (self.world.options.mode, self.node.address);
-        let (machine, is_planted) = (self.node.machine, self.world.options.is_planted);
-        self.task = Some(match self.world.options.scenario {
-            Scenario::Flawed(flaw) => self.start_node(disk, is_planted.then_some(flaw)),
-            Scenario::Toy => machine.spawn(crate::toy::run(disk, address, mode, None)),
-            Scenario::Canary(mistake) => {
-                machine.spawn(crate::toy::run(disk, address, mode, is_planted.then_some(mistake)))
-            }
-            _ => self.start_node(disk, None),
-        });
-    }
-
-    fn start_node(&self, disk: SimDisk, flaw: Option<Flaw>) -> Task<io::Result<()>> {
+        let flaw = match self.world.options.scenario {
+            Scenario::Flawed(flaw) if self.world.options.is_planted => Some(flaw),
+            _ => None,
+        };
         let persistence = PersistenceSettings { mode: self.world.options.mode, ..PersistenceSettings::default() };
         let settings = persistence_settings(self.world.options.threads, self.world.options.shards, persistence);
-        self.world.start_on(&self.node, FlawedDisk::over(disk, flaw), settings)
+        self.task = Some(self.world.start_on(&self.node, FlawedDisk::over(self.node.platter.mount(), flaw), settings));
     }
 
     /// Asks the server to end, and waits for it. One that was still starting may end at once, as without the request it
@@ -187,7 +183,8 @@ impl ServerMachine {
         while let Some(task) = &mut self.task {
             let until_ns = self.power_goes_ns.map_or(deadline_ns, |ns| ns.min(deadline_ns));
             let left = Duration::from_nanos(until_ns.saturating_sub(time::monotonic_ns()));
-            let Ok(outcome) = time::timeout(left, task.output()).await else {
+            let Ok(ended) = moments::unless_ambushed(time::timeout(left, task.output())).await else { return };
+            let Ok(outcome) = ended else {
                 if self.power_goes_ns.take_if(|ns| *ns <= time::monotonic_ns()).is_none() {
                     return;
                 }
@@ -269,16 +266,10 @@ impl ServerMachine {
         let refusal = self.refusal().await;
         self.world.trace.note("server", format_args!("refuses {refusal:?}"));
         tally::reach(if refusal.is_some() { "damage was refused and undone" } else { "damage was survived" });
+        self.crash(Crash::Kill);
         if refusal.is_some() {
-            self.crash(Crash::Kill);
-            self.undo(damage);
-        } else {
-            self.crash(Crash::Kill);
+            self.node.platter.undo(damage);
         }
-    }
-
-    fn undo(&self, damage: DiskDamage) {
-        self.node.platter.undo(damage);
     }
 
     /// Waits until the server serves, or refuses to, and why.

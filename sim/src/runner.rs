@@ -10,14 +10,15 @@ use simurgh_kernel::core::{NodeStopped, PanicAsked};
 use simurgh_kernel::simulation::threads::{self, OutOfTurns};
 use simurgh_kernel::{rehearsal, simulation, time};
 use simurgh_protocol::marks::Mark;
-
+use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::filter_fn;
-use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::layer::{Context as LayerContext, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::campaign::CampaignPlan;
 use crate::group::SPOILED_COMMAND;
 use crate::options::Scenario;
+use crate::steering::moments;
 use crate::tally::{self, TimelineTally};
 use crate::trace::Trace;
 use crate::world::Finding;
@@ -25,12 +26,14 @@ use crate::{recording, timeline};
 
 /// The prefix of the output line with a timeline's tally.
 pub const TALLY: &str = "tally ";
+/// The prefix of the line with the moments at which a branch can begin.
+pub const MOMENTS: &str = "moments ";
 
 /// Far more turns of tasks than a timeline without a finding takes.
 const TURNS_MAX: u64 = 4_000_000;
 
-/// How a timeline ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// How a timeline ends, the gravest last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimelineResult {
     /// Nothing was found.
     Passed,
@@ -42,14 +45,12 @@ pub enum TimelineResult {
     Crashed,
     /// The same seed did not give the same trace.
     Divergent,
-    /// All findings are listed as open faults of the server.
-    Open,
 }
 
 impl TimelineResult {
     /// Whether a campaign fails for it.
     pub fn is_failure(self) -> bool {
-        !matches!(self, Self::Passed | Self::Open)
+        self != Self::Passed
     }
 
     /// The exit code.
@@ -60,7 +61,6 @@ impl TimelineResult {
             TimelineResult::Stuck => 11,
             TimelineResult::Crashed => 12,
             TimelineResult::Divergent => 13,
-            TimelineResult::Open => 14,
         }
     }
 
@@ -70,7 +70,6 @@ impl TimelineResult {
             Some(0) => TimelineResult::Passed,
             Some(10) => TimelineResult::Broken,
             Some(11) => TimelineResult::Stuck,
-            Some(14) => TimelineResult::Open,
             Some(_) | None => TimelineResult::Crashed,
         }
     }
@@ -106,9 +105,9 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     let may_diverge = options.swarm.may_diverge();
     let trace = Trace::new(print);
     let (noted, network) = (trace.clone(), options.network.clone());
-    let (mut findings, lasted_ms) = simulation::run(seed, network, || async move {
+    let (mut findings, moments, lasted_ms) = simulation::run(seed, network, || async move {
         let findings = timeline::run(options, noted).await;
-        (findings, time::monotonic_ns() / 1_000_000)
+        (findings, moments::end(), time::monotonic_ns() / 1_000_000)
     });
     // A replica that changes its own data may fail to apply its primary's commands, and to replay them.
     let is_divergence = |line: &String| line.contains("from the primary failed") || line.contains("failed on replay");
@@ -121,6 +120,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         println!("{finding:?}: {what}");
     }
     println!("{TALLY}{}", tally_of(lasted_ms));
+    println!("{MOMENTS}{}", moments.join("|"));
     println!("{} turns of tasks", threads::turns());
     println!("hash {:032x} of {} events", trace.hash(), trace.count());
     if let Some(picture) = picture {
@@ -128,7 +128,6 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     }
     Ok(match findings.iter().map(|(finding, _)| *finding).min() {
         None => TimelineResult::Passed,
-        Some(Finding::Open) => TimelineResult::Open,
         Some(Finding::Broken) => TimelineResult::Broken,
         Some(Finding::Stuck) => TimelineResult::Stuck,
     })
@@ -204,25 +203,32 @@ const EXPLAINED: [&str; 7] = [
 impl Errors {
     /// Listens to the server; `print` shows all its words, between the events.
     pub fn catch(&self, print: bool) {
-        let level = if print {
-            tracing_subscriber::filter::LevelFilter::INFO
-        } else {
-            tracing_subscriber::filter::LevelFilter::WARN
-        };
         let errors = self.clone();
         let lines = tracing_subscriber::fmt()
             .without_time()
             .with_ansi(false)
-            .with_max_level(level)
+            .with_max_level(Level::INFO)
             .with_writer(move || LogLine { errors: errors.clone(), print })
             .finish();
         // The simulator enters a span for every step of every task: a fifth of a timeline's time, and only a reader wants them.
-        lines.with(filter_fn(move |seen| print || seen.is_event())).init();
+        lines.with(LogMoments { print }).with(filter_fn(move |seen| print || seen.is_event())).init();
     }
 
     fn unexplained(&self) -> impl Iterator<Item = String> {
         let lines = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         lines.into_iter().filter(|line| !EXPLAINED.iter().any(|known| line.contains(known)))
+    }
+}
+
+/// Each statement that logs is a moment, because the server logs where its state changes.
+struct LogMoments {
+    print: bool,
+}
+
+impl<S: Subscriber> Layer<S> for LogMoments {
+    fn event_enabled(&self, event: &Event<'_>, _: LayerContext<'_, S>) -> bool {
+        moments::come(event.metadata().name());
+        self.print || *event.metadata().level() <= Level::WARN
     }
 }
 

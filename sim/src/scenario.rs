@@ -1,32 +1,28 @@
-//! The server under test: a whole node, the toy server, or one of them with a mistake planted in it.
+//! The scenarios. Each is a preset of what a seed draws, and some plant a mistake in the server.
 
 use std::fmt;
 use std::str::FromStr;
 
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::rehearsal::Leak;
 use simurgh_protocol::mistakes::{
     EngineMistake, GroupMistake, MigrationMistake, NodeMistake, ReplicationMistake, SearchMistake,
 };
 
-/// The kind of server under test.
+/// What `--scenario` names. [`crate::options::presets`] says what each one fixes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scenario {
-    /// Whole nodes, under the ordinary mix of courses.
-    Node,
-    /// Whole nodes in any topology, each timeline with added features.
+    /// Nothing is fixed.
     Mixed,
-    /// Whole nodes, under the swarm alone.
+    /// Mostly one to three nodes, whose timelines are the cheapest.
+    Node,
+    /// The swarm.
     Swarm,
     /// A node with one planted mistake, which the judges must find.
     Mutant(NodeMistake),
     /// A node that makes a mistake with its files, which the judges must find.
     Flawed(Flaw),
     /// A node that the real world gets into, which comparing two runs of a seed must show.
-    Leaking(rehearsal::Leak),
-    /// A small server inside the simulator, without mistakes: the judges must pass it.
-    Toy,
-    /// The toy, with one planted mistake that the judges must find.
-    Canary(ToyMistake),
+    Leaking(Leak),
     /// Several nodes that replicate, with or without a planted mistake.
     Replication(Option<ReplicationMistake>),
     /// Nodes that elect their primary, with or without a planted mistake.
@@ -39,7 +35,7 @@ pub enum Scenario {
     Mishaps,
     /// Nodes with a storage engine, with or without a planted mistake.
     Engine(Option<EngineMistake>),
-    /// The workload of search, with a planted mistake or in any topology with added features.
+    /// The workloads of search and of time series, with or without a planted mistake.
     Search(Option<SearchMistake>),
     /// Whole nodes under the workload that `--workload` names.
     Custom,
@@ -56,34 +52,6 @@ crate::named_enum! {
         ForgottenRename = "forgotten-rename",
         /// Replaced files are deleted before the new manifest is in place.
         EarlyTidying = "early-tidying",
-    }
-}
-
-crate::named_enum! {
-    /// A mistake planted in the toy server.
-    ToyMistake, "mistake of the toy" {
-        /// Answers before the sync.
-        EarlyReply = "early-reply",
-        /// Never syncs the directory of a new log.
-        ForgottenDirectory = "forgotten-directory",
-        /// Writes each command of a transaction as a record of its own.
-        SplitTransaction = "split-transaction",
-        /// Replays records after a damaged one.
-        TrustingReplay = "trusting-replay",
-        /// Answers reads with data that is not safe yet.
-        PhantomRead = "phantom-read",
-        /// Goes on after a failed sync.
-        RetriedSync = "retried-sync",
-        /// Answers a blocked client before its pop is safe.
-        HastyServing = "hasty-serving",
-        /// Does not log the pop of a blocked client.
-        UnloggedServing = "unlogged-serving",
-        /// Serves the newest waiter first.
-        Overtaking = "overtaking",
-        /// Forgets at a restart when fields expire.
-        ImmortalFields = "immortal-fields",
-        /// Serves only one waiter when several items arrive.
-        ForgottenWaiter = "forgotten-waiter",
     }
 }
 
@@ -120,62 +88,56 @@ impl Excess {
 }
 
 impl Scenario {
-    /// The scenarios that fix a part of what [`Scenario::Mixed`] draws.
-    pub const PRESETS: [Self; 6] =
-        [Self::Node, Self::Swarm, Self::Replication(None), Self::Group(None), Self::Cluster(None), Self::Engine(None)];
+    /// The scenarios without a mistake.
+    const SOUND: [Self; 9] = [
+        Self::Mixed,
+        Self::Node,
+        Self::Swarm,
+        Self::Replication(None),
+        Self::Group(None),
+        Self::Cluster(None),
+        Self::Mishaps,
+        Self::Engine(None),
+        Self::Search(None),
+    ];
 
-    /// Every scenario with a mistake in replication.
-    pub fn with_replication_mistakes() -> impl Iterator<Item = Self> {
-        ReplicationMistake::ALL.iter().map(|(mistake, _)| Self::Replication(Some(*mistake)))
-    }
-
-    /// Every scenario with a mistake in a group.
-    pub fn with_group_mistakes() -> impl Iterator<Item = Self> {
-        let mistakes = GroupMistake::ALL.iter().map(|(mistake, _)| Self::Group(Some(*mistake)));
-        mistakes.chain(Excess::ALL.iter().map(|excess| Self::Excessive(*excess)))
-    }
-
-    /// Every scenario with a mistake in the migration of slots.
-    pub fn with_migration_mistakes() -> impl Iterator<Item = Self> {
-        MigrationMistake::ALL.iter().map(|(mistake, _)| Self::Cluster(Some(*mistake)))
-    }
-
-    /// Every scenario with a mistake in checkpoints or cold keys.
-    pub fn with_engine_mistakes() -> impl Iterator<Item = Self> {
-        EngineMistake::ALL.iter().map(|(mistake, _)| Self::Engine(Some(*mistake)))
-    }
-
-    /// Every scenario with a mistake in search.
-    pub fn with_search_mistakes() -> impl Iterator<Item = Self> {
-        SearchMistake::ALL.iter().map(|(mistake, _)| Self::Search(Some(*mistake)))
-    }
-
-    /// Every scenario with a planted mistake that the gate must find.
-    pub fn with_mistakes() -> impl Iterator<Item = Self> {
-        let mutants = NodeMistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
-        let flawed = Flaw::ALL.iter().map(|flaw| Self::Flawed(*flaw));
-        let canaries = ToyMistake::ALL.iter().map(|mistake| Self::Canary(*mistake));
-        mutants.chain(flawed).chain(canaries).chain(Self::with_search_mistakes())
+    /// The scenarios that `mutants` tries for this one.
+    pub fn mistakes(self) -> Vec<Self> {
+        fn each<M: Copy>(all: &[(M, &str)], scenario: fn(M) -> Scenario) -> Vec<Scenario> {
+            all.iter().map(|(mistake, _)| scenario(*mistake)).collect()
+        }
+        match self {
+            Self::Mixed => Self::SOUND[1..8].iter().flat_map(|scenario| scenario.mistakes()).collect(),
+            Self::Node => {
+                let flawed = Flaw::ALL.iter().copied().map(Self::Flawed).collect();
+                [each(NodeMistake::ALL, Self::Mutant), flawed, Self::Search(None).mistakes()].concat()
+            }
+            Self::Group(None) => {
+                let excessive = Excess::ALL.iter().copied().map(Self::Excessive).collect();
+                [each(GroupMistake::ALL, |it| Self::Group(Some(it))), excessive].concat()
+            }
+            Self::Replication(None) => each(ReplicationMistake::ALL, |it| Self::Replication(Some(it))),
+            Self::Cluster(None) => each(MigrationMistake::ALL, |it| Self::Cluster(Some(it))),
+            Self::Engine(None) => each(EngineMistake::ALL, |it| Self::Engine(Some(it))),
+            Self::Search(None) => each(SearchMistake::ALL, |it| Self::Search(Some(it))),
+            Self::Swarm | Self::Mishaps | Self::Custom => Vec::new(),
+            _ => vec![self],
+        }
     }
 
     /// Every scenario that the real world gets into.
     pub fn leaking() -> impl Iterator<Item = Self> {
-        rehearsal::Leak::ALL.iter().map(|(leak, _)| Self::Leaking(*leak))
+        Leak::ALL.iter().map(|(leak, _)| Self::Leaking(*leak))
     }
 
-    /// Whether whole nodes run under the simulator's own workloads, with no mistake planted.
+    /// Every scenario.
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::SOUND.into_iter().chain([Self::Custom]).chain(Self::Mixed.mistakes()).chain(Self::leaking())
+    }
+
+    /// Whether the simulator's own workloads run, with no mistake planted.
     pub fn is_sound(self) -> bool {
-        Self::PRESETS.contains(&self) || self.is_mixed() || self == Self::Mishaps
-    }
-
-    /// Whether its timelines get added features.
-    pub fn is_mixed(self) -> bool {
-        matches!(self, Self::Mixed | Self::Search(None))
-    }
-
-    /// Whether a whole node runs.
-    pub fn is_node(self) -> bool {
-        !matches!(self, Self::Toy | Self::Canary(_))
+        Self::SOUND.contains(&self)
     }
 }
 
@@ -183,19 +145,7 @@ impl FromStr for Scenario {
     type Err = anyhow::Error;
 
     fn from_str(word: &str) -> anyhow::Result<Self> {
-        let known = Self::PRESETS
-            .into_iter()
-            .chain(Self::with_replication_mistakes())
-            .chain(Self::with_group_mistakes())
-            .chain(Self::with_migration_mistakes())
-            .chain([Self::Mixed, Self::Mishaps, Self::Search(None), Self::Toy, Self::Custom])
-            .chain(Self::with_engine_mistakes())
-            .chain(Self::with_mistakes())
-            .chain(Self::leaking());
-        known
-            .into_iter()
-            .find(|scenario| scenario.to_string() == word)
-            .ok_or_else(|| anyhow::anyhow!("no scenario {word:?}"))
+        Self::all().find(|scenario| scenario.to_string() == word).ok_or_else(|| anyhow::anyhow!("no scenario {word:?}"))
     }
 }
 
@@ -215,17 +165,12 @@ impl fmt::Display for Scenario {
             Self::Search(Some(mistake)) => write!(f, "search-{}", mistake.name()),
             Self::Swarm => f.write_str("swarm"),
             Self::Custom => f.write_str("workload"),
-            Self::Toy => f.write_str("toy"),
             Self::Mutant(mistake) => write!(f, "mutant-{}", mistake.name()),
             Self::Flawed(flaw) => write!(f, "flawed-{flaw}"),
             Self::Excessive(excess) => write!(f, "excess-{excess}"),
             Self::Mixed => f.write_str("mixed"),
             Self::Mishaps => f.write_str("mishaps"),
-            Self::Leaking(leak) => {
-                let named = rehearsal::Leak::ALL.iter().find(|(known, _)| known == leak);
-                write!(f, "leak-{}", named.map_or("", |(_, name)| name))
-            }
-            Self::Canary(mistake) => write!(f, "canary-{mistake}"),
+            Self::Leaking(leak) => write!(f, "leak-{}", Leak::ALL[*leak as usize].1),
         }
     }
 }
@@ -236,12 +181,9 @@ mod tests {
 
     #[test]
     fn scenarios_read_back_as_written_and_none_has_the_name_of_another() {
-        let leaking = Scenario::leaking();
-        let all: Vec<Scenario> =
-            Scenario::with_mistakes().chain(leaking).chain([Scenario::Node, Scenario::Toy]).collect();
-        for scenario in &all {
-            assert_eq!(scenario.to_string().parse::<Scenario>().unwrap(), *scenario);
+        for scenario in Scenario::all() {
+            assert_eq!(scenario.to_string().parse::<Scenario>().unwrap(), scenario);
         }
-        assert!("canary-none".parse::<Scenario>().is_err());
+        assert!("mutant-none".parse::<Scenario>().is_err());
     }
 }

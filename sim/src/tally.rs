@@ -11,9 +11,6 @@ use simurgh_protocol::marks::Mark;
 use crate::options::Scenario;
 use crate::world::promises::PromiseKind;
 
-/// What the points of the stock begin with.
-pub const STOCK: &str = "stock: ";
-
 /// The classes of faults of one node, by the names of the project's reliability notes.
 pub const CLASSES: [(&str, &str); 24] = [
     ("N2", "a packet was delayed or carried slowly"),
@@ -136,16 +133,12 @@ pub struct TimelineTally {
     pub fired: BTreeMap<String, u64>,
     /// How often each point was reached.
     pub reached: BTreeMap<String, u64>,
-    /// The commands and directives that the swarm has used.
+    /// What [`used`] has noted.
     pub used: BTreeMap<String, u64>,
-    /// The open faults of the server that have shown.
-    pub open: BTreeMap<String, u64>,
     /// Operations that clients had answers to, and that the judges have seen.
     pub operations: u64,
     /// Operations checked for linearizability.
     pub linearized: u64,
-    /// Operations whose search was abandoned, which is a finding.
-    pub undecided: u64,
     /// Steps of transactions that were judged for strict serializability.
     pub serialized: u64,
     /// Answers of queries that were judged against a scan.
@@ -155,15 +148,14 @@ pub struct TimelineTally {
 }
 
 impl TimelineTally {
-    fn numbers(&self) -> [(&'static str, u64); 6] {
+    fn numbers(&self) -> [(&'static str, u64); 5] {
         self.clone().numbers_mut().map(|(name, number)| (name, *number))
     }
 
-    fn numbers_mut(&mut self) -> [(&'static str, &mut u64); 6] {
+    fn numbers_mut(&mut self) -> [(&'static str, &mut u64); 5] {
         [
             ("operations", &mut self.operations),
             ("linearized", &mut self.linearized),
-            ("undecided", &mut self.undecided),
             ("serialized", &mut self.serialized),
             ("searched", &mut self.searched),
             ("lasted", &mut self.lasted_ms),
@@ -173,8 +165,8 @@ impl TimelineTally {
     /// Adds what one timeline has counted.
     pub fn add(&mut self, tally: &Self) {
         self.numbers_mut().into_iter().zip(tally.numbers()).for_each(|((_, into), (_, from))| *into += from);
-        let counts = [&mut self.fired, &mut self.reached, &mut self.used, &mut self.open];
-        for (into, from) in counts.into_iter().zip([&tally.fired, &tally.reached, &tally.used, &tally.open]) {
+        let counts = [&mut self.fired, &mut self.reached, &mut self.used];
+        for (into, from) in counts.into_iter().zip([&tally.fired, &tally.reached, &tally.used]) {
             from.iter().for_each(|(name, count)| *into.entry(name.clone()).or_default() += count);
         }
     }
@@ -242,19 +234,9 @@ pub fn promise_judged(kind: PromiseKind) {
     });
 }
 
-/// An item of the stock was compared with itself. `cell` names its type, and what has happened in between.
-pub fn compared(cell: &str) {
-    TALLY.with_borrow_mut(|tally| *tally.reached.entry(format!("{STOCK}{cell}")).or_default() += 1);
-}
-
-/// The swarm has used a command or a directive.
+/// The timeline has used a command, a directive or a feature, or has reached a limit or a kind of copy.
 pub fn used(name: &str) {
     TALLY.with_borrow_mut(|tally| tally.used.insert(name.into(), 1));
-}
-
-/// An open fault of the server has shown.
-pub fn open_fault(name: &str) {
-    TALLY.with_borrow_mut(|tally| tally.open.insert(name.into(), 1));
 }
 
 /// Operations were judged for linearizability.
@@ -270,11 +252,6 @@ pub fn serialized(steps: usize) {
 /// The answer to a query is judged.
 pub fn searched() {
     TALLY.with_borrow_mut(|tally| tally.searched += 1);
-}
-
-/// The search for an order of these was given up.
-pub fn undecided(operations: usize) {
-    TALLY.with_borrow_mut(|tally| tally.undecided += operations as u64);
 }
 
 /// Everything so far.
@@ -301,7 +278,7 @@ impl fmt::Display for TimelineTally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let numbers = self.numbers().map(|(name, number)| format!("{name} {number}"));
         f.write_str(&numbers.join(" "))?;
-        for (marker, counts) in [('!', &self.fired), ('@', &self.reached), ('+', &self.used), ('?', &self.open)] {
+        for (marker, counts) in [('!', &self.fired), ('@', &self.reached), ('+', &self.used)] {
             for (name, count) in counts {
                 write!(f, "; {marker}{name} = {count}")?;
             }
@@ -331,7 +308,6 @@ impl FromStr for TimelineTally {
             let (name, count) = part.rsplit_once(" = ").ok_or(())?;
             let counts = match name.chars().next() {
                 Some('!') => &mut tally.fired,
-                Some('?') => &mut tally.open,
                 Some('+') => &mut tally.used,
                 _ => &mut tally.reached,
             };
@@ -353,10 +329,8 @@ mod tests {
             fired,
             reached,
             used: counts("client|list"),
-            open: counts("slow-stop"),
             operations: 7,
             linearized: 5,
-            undecided: 1,
             serialized: 4,
             searched: 7,
             lasted_ms: 60,

@@ -10,19 +10,18 @@ use simurgh_kernel::simulation::{Machine, Task};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
+use crate::audit::Way;
 use crate::client::SimClient;
 use crate::director::{self, direct};
 use crate::features::Feature;
-use crate::judge::consumer_group;
 use crate::lives::ServerMachine;
 use crate::options::{Course, Scenario, TimelineOptions};
+use crate::steering::moments;
 use crate::trace::Trace;
 use crate::verdict::{self, LastLook};
-use crate::workload::{
-    self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, search, series, stock, swap,
-};
+use crate::workload::{self, Histories, append, bank, counter, groups, mirror, queue, search, series, stock, swap};
 use crate::world::{Finding, SimWorld};
-use crate::{cluster, group, operator, recording, replication, swarm, tally, trouble};
+use crate::{audit, cluster, group, operator, recording, replication, swarm, tally, trouble};
 
 /// How long anything may take once nothing goes wrong any more.
 pub const PATIENCE: Duration = Duration::from_secs(400);
@@ -36,7 +35,9 @@ pub const CLIENTS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 1, 1));
 /// Runs the timeline and returns its findings.
 pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String)> {
     let world = SimWorld::new(options, trace);
+    moments::begin(&world);
     crate::rules::watch(&world);
+    audit::start(&world);
     let mut clients = ClientMachine::start(&world);
     let machine = clients.machine;
     match world.options.course {
@@ -47,22 +48,19 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
         }
         Course::Replication => _ = machine.spawn(replication::run(world.clone())).output().await,
         Course::Group => _ = machine.spawn(group::run(world.clone())).output().await,
-        Course::Cluster if world.options.has_mishaps() => {
-            _ = machine.spawn(cluster::run_mishaps(world.clone())).output().await
-        }
+        Course::Mishaps => _ = machine.spawn(cluster::run_mishaps(world.clone())).output().await,
         Course::Cluster => _ = machine.spawn(cluster::run(world.clone())).output().await,
         Course::Operator => _ = machine.spawn(operator::lives::run(world.clone())).output().await,
         Course::Swarm => _ = machine.spawn(swarm::run(world.clone())).output().await,
     }
-    if !matches!(world.options.course, Course::Operator | Course::Swarm) && !world.options.has_mishaps() {
+    // In the other courses a fault may outlast the timeline.
+    let is_healed = !matches!(world.options.course, Course::Operator | Course::Swarm | Course::Mishaps);
+    if is_healed {
         clients.finish_and_judge(&world).await;
     }
     director::note_features(&world);
     count(&world);
-    let mut findings = world.all_findings();
-    // In the other courses a fault may outlast the timeline.
-    let is_healed =
-        matches!(world.options.course, Course::Faults | Course::Replication | Course::Group | Course::Cluster);
+    let mut findings = world.findings();
     if findings.is_empty() && is_healed {
         findings.extend(crate::world::panics::strike(&world).await);
     }
@@ -103,7 +101,7 @@ impl ClientMachine {
         let histories = Histories::default();
         let mut tasks = Vec::new();
         for workload in workload::ALL {
-            for index in 0..world.options.clients_of(workload) {
+            for index in 0..world.options.clients.get(workload.name).copied().unwrap_or(0) {
                 Feature::Workloads.note();
                 let client = (workload.run)(world.clone(), &histories, index);
                 tasks.push(machine.spawn(recording::named(workload.name, index, client)));
@@ -153,54 +151,46 @@ async fn see_recovery(world: SimWorld) {
 /// Checks invariants and reads the final data, after all faults have ended.
 async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<LastLook> {
     // Packets that a cut has held back can cause one more election.
-    let mut client = if world.options.has_groups() { world.client().needing_primary() } else { world.client() };
+    let mut client = world.strict_client();
     if world.options.has_cluster_mode() {
         client = client.greeting("CONFIG SET cluster-allow-cross-slot yes");
     }
-    loop {
-        let looked = async {
-            client.connect().await?;
-            // The keys of the other workloads would lie in several groups.
-            if world.options.groups > 1 {
-                return append::look(&world, &appends, &mut client).await.map(|()| None);
+    // Each read is repeated by itself, because the next one's slot may be at another node.
+    macro_rules! insist {
+        ($read:expr) => {
+            loop {
+                match async { client.connect().await.and($read.await) }.await {
+                    Ok(read) => break read,
+                    Err(error) => world.connection_failed("last look", &error),
+                }
+                if !world.findings().is_empty() {
+                    return None;
+                }
             }
-            bank::audit(&world, "last look", &mut client).await?;
-            client.call(&[b"SET", b"alive", b"1"]).await?;
-            if world.options.scenario.is_node() {
-                mirror::look(&world, "last look", &mut client).await?;
-                append::look(&world, &appends, &mut client).await?;
-            }
-            // The members of a group may have no append-only file, and its own judges compare their data.
-            if world.options.scenario.is_node() && world.nodes.len() == 1 {
-                replay(&world, &mut client).await?;
-            }
-            let counter = counter::read(&mut client).await?;
-            let is_node = world.options.scenario.is_node();
-            let swapped = if is_node { swap::read(&mut client).await? } else { 0 };
-            let crew = if is_node { groups::look(&mut client).await? } else { consumer_group::FinalStream::default() };
-            Ok(Some(LastLook { counter, swapped, crew, queues: queue::read(&mut client).await? }))
         };
-        match looked.await {
-            Ok(end) => return end,
-            Err(error) => world.connection_failed("last look", &error),
-        }
-        if !world.findings().is_empty() {
-            return None;
-        }
     }
+    insist!(client.call(&[b"SET", b"alive", b"1"]));
+    insist!(append::look(&world, &appends, &mut client));
+    insist!(bank::audit(&world, "last look", &mut client));
+    insist!(mirror::look(&world, "last look", &mut client));
+    if world.nodes.len() == 1 {
+        insist!(reload(&world, &mut client));
+    }
+    let (counter, swapped) = (insist!(counter::read(&mut client)), insist!(swap::read(&mut client)));
+    let (crew, queues) = (insist!(groups::look(&mut client)), insist!(queue::read(&mut client)));
+    Some(LastLook { counter, swapped, crew, queues })
 }
 
 /// A server that forgets its keys and reads its log, or a snapshot that it has made, has the same keys as before.
-async fn replay(world: &SimWorld, client: &mut SimClient) -> std::io::Result<()> {
-    // Wait until everything has expired, so that the two reads cannot differ by time.
-    time::sleep(Duration::from_millis(expiry::LIFE_MS_MAX.max(kinds::FIELD_LIFE_MS_MAX) + 1000)).await;
-    let before = client.call(&[b"DEBUG", b"DIGEST"]).await?;
-    for (what, request) in [("log", b"LOADAOF" as &[u8]), ("snapshot", b"RELOAD")] {
+async fn reload(world: &SimWorld, client: &mut SimClient) -> std::io::Result<()> {
+    let before = audit::read_patiently(world.primary()).await;
+    for (way, request) in [(Way::Log, b"LOADAOF" as &[u8]), (Way::Snapshot, b"RELOAD")] {
         let loaded = client.call(&[b"DEBUG", request]).await?;
-        let after = client.call(&[b"DEBUG", b"DIGEST"]).await?;
-        world.trace.note("last look", format_args!("digest {before:?}, {loaded:?}, digest {after:?}"));
-        if before != after || matches!(before, Value::Error(_)) || matches!(loaded, Value::Error(_)) {
-            world.find(Finding::Broken, format!("the {what} gives other keys: {before:?}, {loaded:?}, {after:?}"));
+        let after = audit::read_patiently(world.primary()).await;
+        let now_ms = Some(world.server_clock().latest_ms + 1);
+        let difference = before.as_ref().zip(after).map(|(one, other)| one.difference_from_copy(&other, way, now_ms));
+        if difference != Some(None) || matches!(loaded, Value::Error(_)) {
+            world.find(Finding::Broken, format!("the {way} gives other keys: {loaded:?}, {difference:?}"));
         }
     }
     Ok(())

@@ -8,8 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 
-use crate::campaign::{CampaignPlan, Enough, note_in_ledger};
-use crate::options::LastingChoice;
+use crate::campaign::{CampaignPlan, Enough};
 use crate::runner::TimelineResult;
 use crate::scenario::Scenario;
 
@@ -21,7 +20,7 @@ pub fn check(seeds: &Range<u64>, plan: &CampaignPlan) -> anyhow::Result<Timeline
     let mut ending = TimelineResult::Passed;
     if plan.scenario == Scenario::Node {
         for scenario in Scenario::leaking() {
-            let leaking = CampaignPlan { scenario, lasting: LastingChoice::Share, ..plan.clone() };
+            let leaking = CampaignPlan { scenario, with: Vec::new(), ..plan.clone() };
             let seen = (0..LEAK_SEEDS).try_fold(None, |seen, seed| match seen {
                 Some(seed) => Ok(Some(seed)),
                 None => Ok::<_, anyhow::Error>(divergent(&(seed..seed + 1), &leaking, false)?.first().map(|_| seed)),
@@ -37,9 +36,7 @@ pub fn check(seeds: &Range<u64>, plan: &CampaignPlan) -> anyhow::Result<Timeline
     }
     let divergent = divergent(seeds, plan, true)?;
     let count = seeds.end.saturating_sub(seeds.start);
-    let summary = format!("{count} seeds of {} twice, {} diverged", plan.scenario, divergent.len());
-    println!("{summary}");
-    note_in_ledger(&format!("check-replay {}..{}: {summary}", seeds.start, seeds.end));
+    println!("{count} seeds of {} twice, {} diverged", plan.scenario, divergent.len());
     println!("{} passed, {} failed", count - divergent.len() as u64, divergent.len());
     Ok(if divergent.is_empty() { ending } else { TimelineResult::Divergent })
 }

@@ -4,7 +4,6 @@ use crate::judge::append::ListTransaction;
 use crate::judge::linear::{InitialValue, Linearizability, RegisterOperation};
 use crate::judge::queue::{FinalQueues, QueuePeriod};
 use crate::judge::{self, consumer_group, counting, linear};
-use crate::options::Course;
 use crate::tally;
 use crate::workload::{Histories, append};
 use crate::world::{Finding, SimWorld};
@@ -50,7 +49,7 @@ impl LosslessPeriod {
 
 /// The whole timeline if nothing in it permits a loss; otherwise the periods between the events that do.
 fn periods(world: &SimWorld) -> Vec<LosslessPeriod> {
-    let is_group = world.options.course == Course::Replication || world.options.has_groups();
+    let is_group = world.nodes.len() > 1;
     let mut starts = vec![0];
     if is_group {
         starts.extend(world.losses_ns());
@@ -67,7 +66,9 @@ fn periods(world: &SimWorld) -> Vec<LosslessPeriod> {
 
 /// Judges all histories, and the final data if there is any.
 pub fn judge(world: &SimWorld, histories: &Histories, end: Option<&LastLook>) {
-    for period in periods(world) {
+    let periods = periods(world);
+    let is_lossless = periods.len() == 1;
+    for period in periods {
         judge_queues(world, histories, &period);
         judge_counters(world, histories, &period);
         judge_registers(world, histories, &period);
@@ -82,7 +83,7 @@ pub fn judge(world: &SimWorld, histories: &Histories, end: Option<&LastLook>) {
             world.find(Finding::Broken, what);
         }
     }
-    if let Some(end) = end.filter(|_| world.options.course == Course::Faults && world.options.nothing_may_be_lost()) {
+    if let Some(end) = end.filter(|_| is_lossless && (world.nodes.len() > 1 || world.options.nothing_may_be_lost())) {
         judge_end(world, histories, end);
     }
     for voices in [&histories.voices, &histories.events] {
@@ -96,6 +97,10 @@ pub fn judge(world: &SimWorld, histories: &Histories, end: Option<&LastLook>) {
 fn judge_queues(world: &SimWorld, histories: &Histories, period: &LosslessPeriod) {
     let options = &world.options;
     let crashes_ns: Vec<u64> = world.crashes().iter().map(|crash| crash.ns).collect();
+    // Among several nodes no time is known to be calm, so only the rules without a time are judged.
+    let troubles = if world.nodes.len() > 1 { vec![(0, u64::MAX)] } else { world.troubles() };
+    let mut history = histories.queues.history();
+    history.pops.retain(|pop| period.contains(pop.invoked_ns, Some(pop.ended_ns)));
     let part = QueuePeriod {
         from_ns: period.from_ns,
         to_ns: period.to_ns,
@@ -103,10 +108,10 @@ fn judge_queues(world: &SimWorld, histories: &Histories, period: &LosslessPeriod
         slack_ns: options.slack_ns(),
         travel_ns: options.travel_ns(),
         grace_ns: options.grace_ns(),
-        troubles: &world.troubles(),
+        troubles: &troubles,
         late_ns: (!options.faults.may_hold_up()).then(|| options.disk_ns()),
     };
-    if let Some(what) = judge::queue::judge(&histories.queues.history(), &part) {
+    if let Some(what) = judge::queue::judge(&history, &part) {
         world.find(Finding::Broken, format!("queues: {what}"));
     }
 }
@@ -114,7 +119,7 @@ fn judge_queues(world: &SimWorld, histories: &Histories, period: &LosslessPeriod
 fn judge_counters(world: &SimWorld, histories: &Histories, period: &LosslessPeriod) {
     for (key, history) in [("counter", &histories.increments), ("swapped", &histories.swaps)] {
         let mut increments = history.increments();
-        increments.retain(|one| period.contains(one.invoked_ns, None));
+        increments.retain(|one| period.contains(one.invoked_ns, one.answer.map(|(ns, _)| ns)));
         tally::linearized(increments.len());
         if let Some(wrong) = counting::judge(&increments) {
             world.find(Finding::Broken, format!("the counter `{key}`: {wrong}"));
@@ -131,10 +136,7 @@ fn judge_registers(world: &SimWorld, histories: &Histories, period: &LosslessPer
             Linearizability::Impossible => {
                 world.find(Finding::Broken, format!("`register:{key}` has no order: {operations:?}"));
             }
-            Linearizability::Undecided => {
-                tally::undecided(operations.len());
-                world.find(Finding::Broken, format!("`register:{key}` could not be judged"));
-            }
+            Linearizability::Undecided => world.find(Finding::Broken, format!("`register:{key}` could not be judged")),
         }
     }
 }

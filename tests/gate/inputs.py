@@ -32,7 +32,8 @@ def builds() -> Iterator[Stage]:
     )
     yield long("build-tests", link_tests)
     yield long("build-simulator", f"cargo build --locked -p simurgh-sim {SIMULATOR_BUILD}")
-    yield step("build-packages", f"tests/packages/run --build {PACKAGES}", needs=("build", "package-tools"))
+    packed = ("build", "build-simulator", "package-tools")
+    yield step("build-packages", f"tests/packages/run --build {PACKAGES}", needs=packed)
     yield step("build-arm64", "tests/platforms/arm64 --build", needs=("arm64-tools",))
     # These reuse the dependencies of the tests' build.
     after_tests = partial(step, needs=("build-tests",))

@@ -69,7 +69,7 @@ pub(super) struct Bus {
 pub(super) struct Dialled {
     pub stream: NetStream,
     /// The run of the process that has answered.
-    run: u64,
+    pub run: u64,
     agreement: Agreement,
     /// This node's setting at that time.
     pub encryption: Encryption,

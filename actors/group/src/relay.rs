@@ -2,9 +2,10 @@
 
 use super::bus::{Bus, Dialled, send};
 use bytes::Bytes;
-use simurgh_cluster::group::NodeAddress;
 use simurgh_cluster::group::relay::{KEEP_ALIVE, RelayedMessage};
+use simurgh_cluster::group::{NodeAddress, NodeView};
 use simurgh_kernel::interruption::unless;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{ReadExt, split};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
@@ -16,7 +17,7 @@ use simurgh_store::news::Topic;
 use simurgh_store::services;
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::Promise;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
@@ -41,6 +42,7 @@ pub(super) fn deliver(node: &Node, message: &RelayedMessage) {
 pub(super) async fn send_messages(bus: Arc<Bus>) {
     let node = bus.node.clone();
     let mut queues: BTreeMap<NodeAddress, Arc<RelayQueue<Bytes>>> = BTreeMap::new();
+    let reached = Arc::new(Reached::default());
     loop {
         let messages = node.group.messages.take().await;
         let Some((view, map)) = node.group.view().and_then(|view| Some((view.clone(), view.map.clone()?))) else {
@@ -53,9 +55,9 @@ pub(super) async fn send_messages(bus: Arc<Bus>) {
         former.retain(|_, queue| Arc::strong_count(queue) > 1);
         let mut receivers = Vec::new();
         for (id, entry) in peers {
-            let queue = queues
-                .entry(entry.address.clone())
-                .or_insert_with_key(|address| former.remove(address).unwrap_or_else(|| start_link(&bus, address)));
+            let queue = queues.entry(entry.address.clone()).or_insert_with_key(|address| {
+                former.remove(address).unwrap_or_else(|| start_link(&bus, &reached, address))
+            });
             receivers.push((&entry.address, view.others.contains_key(id), queue.clone()));
         }
         for OutgoingMessage { frame, is_for_others, is_for_own, embargo } in messages {
@@ -85,16 +87,40 @@ async fn is_released(node: &Node, embargo: &Embargo, epoch: u64) -> bool {
     is_same_role()
 }
 
-fn start_link(bus: &Arc<Bus>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
+/// The runs of the processes that have a link. A stale name may lead to one of them, whose subscribers would get each message twice.
+#[derive(Default)]
+struct Reached(Lock<BTreeSet<u64>>);
+
+/// The one link to a process.
+struct Claim<'a>(&'a Reached, u64);
+
+impl Reached {
+    /// Returns `None` if the process that has answered at `address` gets the messages by another link, or by the change stream.
+    fn claim(&self, node: &Node, address: &NodeAddress, run: u64) -> Option<Claim<'_>> {
+        let is_other = |fellow: &NodeView| fellow.run == Some(run) && fellow.entry.address != *address;
+        let is_free = !node.group.view()?.nodes.iter().any(is_other) && self.0.lock().insert(run);
+        is_free.then(|| Claim(self, run))
+    }
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        self.0.0.lock().remove(&self.1);
+    }
+}
+
+fn start_link(bus: &Arc<Bus>, reached: &Arc<Reached>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
     let (queue, bus, address) = (Arc::new(RelayQueue::default()), bus.clone(), address.clone());
-    let frames = queue.clone();
+    let (frames, reached) = (queue.clone(), reached.clone());
     core::spawn(bus.node.store.supervisor.clone().task(services::BUS_LINK, async move {
         // The queue has no other owner once the node has left the map.
         while Arc::strong_count(&frames) > 1 {
             let Ok(first) = time::timeout(bus.timeout, frames.take()).await else { continue };
             // As in Redis, messages for a node that cannot be reached are lost.
-            if let Ok(dialled) = bus.within(bus.introduce(&address)).await {
-                let _ = carry(&bus, dialled, first, &frames).await;
+            if let Ok(dialled) = bus.within(bus.introduce(&address)).await
+                && let Some(_claim) = reached.claim(&bus.node, &address, dialled.run)
+            {
+                let _ = carry(&bus, &address, dialled, first, &frames).await;
             }
         }
     }));
@@ -103,10 +129,12 @@ fn start_link(bus: &Arc<Bus>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
 
 async fn carry(
     bus: &Bus,
+    address: &NodeAddress,
     Dialled { stream, encryption, .. }: Dialled,
     mut next: Vec<Bytes>,
     frames: &Arc<RelayQueue<Bytes>>,
 ) -> std::io::Result<()> {
+    let remote = stream.remote_address()?.host();
     let (mut reader, mut writer) = split(stream);
     // A node that only pauses must find the messages in its socket, so it has as long as before a failover.
     let unanswered =
@@ -125,7 +153,7 @@ async fn carry(
                 }
             }
             send(&mut writer, &joined).await?;
-            if bus.is_outdated(encryption) {
+            if bus.is_outdated(encryption) || bus.node.addresses.has_left(&address.host, &remote) {
                 break;
             }
             let waited = time::timeout(bus.timeout / 4, frames.take()).await;

@@ -60,8 +60,7 @@ mod mode {
     type Judge = Box<dyn FnMut(&dyn Any)>;
 
     thread_local! {
-        static JUDGE: RefCell<Option<Judge>> = const { RefCell::new(None) };
-        static COMMON_JUDGE: RefCell<Option<Judge>> = const { RefCell::new(None) };
+        static JUDGES: RefCell<Vec<Judge>> = const { RefCell::new(Vec::new()) };
         static LEAKING: Cell<Option<Leak>> = const { Cell::new(None) };
     }
 
@@ -74,19 +73,12 @@ mod mode {
     /// Shows the timeline's judges a fact, at the moment at which it becomes true.
     pub fn testify<T: 'static>(fact: impl FnOnce() -> T) {
         let fact = fact();
-        for judge in [&JUDGE, &COMMON_JUDGE] {
-            without_stops(|| judge.with_borrow_mut(|judge| judge.as_mut().map(|judge| judge(&fact))));
-        }
+        without_stops(|| JUDGES.with_borrow_mut(|judges| judges.iter_mut().for_each(|judge| judge(&fact))));
     }
 
-    /// Sets the judge of [`testify`]. For the simulator alone.
-    pub fn set_judge(judge: impl FnMut(&dyn Any) + 'static) {
-        JUDGE.set(Some(Box::new(judge)));
-    }
-
-    /// Sets a second judge, for the rules of every topology.
-    pub fn set_common_judge(judge: impl FnMut(&dyn Any) + 'static) {
-        COMMON_JUDGE.set(Some(Box::new(judge)));
+    /// Adds a judge of [`testify`]. For the simulator alone.
+    pub fn add_judge(judge: impl FnMut(&dyn Any) + 'static) {
+        JUDGES.with_borrow_mut(|judges| judges.push(Box::new(judge)));
     }
 
     /// Lets the real world in. For the simulator alone.

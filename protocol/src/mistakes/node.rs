@@ -31,6 +31,10 @@ plantable_mistakes! {
         TailCutTooFar => "tail-cut-too-far",
         /// Recovery treats bytes in the kernel's cache as durable.
         Unsettled => "unsettled",
+        /// Replay takes records whose checksum is wrong.
+        TrustingReplay => "trusting-replay",
+        /// Replay forgets when fields expire.
+        ImmortalFields => "immortal-fields",
         /// Replay restarts each time to live.
         RelativeTimeToLive => "relative-ttl",
         /// Replay drops times to live, so expired keys return.
@@ -45,6 +49,10 @@ plantable_mistakes! {
         ForgottenRetry => "forgotten-retry",
         /// A blocked client gets its item before the pop is safe.
         HastyServing => "hasty-serving",
+        /// The pop of a blocked client is not logged.
+        UnloggedServing => "unlogged-serving",
+        /// Only one waiter is served when several items arrive.
+        ForgottenWaiter => "forgotten-waiter",
         /// Replies that still wait are given to the next connection with the buffers.
         MixedReplies => "mixed-replies",
         /// A slow reader's replies are made without end.

@@ -11,21 +11,15 @@ use crate::client::{SimClient, redirected_to, try_ask};
 use crate::group::DATABASE;
 use crate::random::SeededRandom;
 use crate::recording;
-use crate::world::Finding;
 
 /// A client waits this long for a frozen node, which is longer than any pause.
 const PATIENCE_MS: u64 = 6000;
 /// So many names that a lease is seldom set again before a migration has ended.
 const LEASES: u64 = 64;
-/// The size of each tag's large string, which makes a snapshot last.
-pub const BALLAST_BYTES: usize = 6000;
-/// The size of each tag's large set.
-pub const BALLAST_MEMBERS: usize = 150;
 
-/// Writes each tag's large keys, and then starts its clients.
-pub async fn start(cluster: &Arc<SimCluster>) {
+/// Starts the clients of each tag.
+pub fn start(cluster: &Arc<SimCluster>) {
     for tag in 0..TAGS.len() {
-        write_ballast(cluster, tag).await;
         let random = |name: &str| SeededRandom::of(cluster.nodes.world.options.seed, &format!("{name} of {tag}"));
         // Two databases, so that the changes of a migration need their SELECTs.
         let (number, shared) = (tag as u64, || cluster.clone());
@@ -33,24 +27,6 @@ pub async fn start(cluster: &Arc<SimCluster>) {
         core::spawn(recording::named("reader", number, use_journal(shared(), tag, false, random("reader"))));
         core::spawn(recording::named("leases", number, keep_leases(shared(), tag, random("leases"))));
         core::spawn(recording::named("waiter", number, wait_for_items(shared(), tag)));
-    }
-}
-
-async fn write_ballast(cluster: &SimCluster, tag: usize) {
-    let members: Vec<String> = (0..BALLAST_MEMBERS).map(|member| format!("m{member}")).collect();
-    let commands = [
-        format!("SET {} {}", key_of(tag, "string"), "x".repeat(BALLAST_BYTES)),
-        format!("SADD {} {}", key_of(tag, "set"), members.join(" ")),
-    ];
-    let mut client = cluster.nodes.world.client_in(DATABASE);
-    'commands: for command in commands {
-        for _ in 0..600 {
-            match try_ask(&mut client, &command, PATIENCE_MS).await {
-                Some(Value::Simple(_) | Value::Integer(_)) => continue 'commands,
-                _ => time::sleep(Duration::from_millis(20)).await,
-            }
-        }
-        cluster.nodes.world.find(Finding::Stuck, "a new cluster takes no write".to_owned());
     }
 }
 

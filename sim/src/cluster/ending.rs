@@ -7,11 +7,10 @@ use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
 
-use super::clients::{BALLAST_BYTES, BALLAST_MEMBERS};
 use super::tags::{SimCluster, TAGS, key_of};
+use crate::audit::Contents;
 use crate::client::{SimClient, try_ask};
 use crate::group::{DATABASE, compare_copies};
-use crate::swarm::contents::Contents;
 use crate::world::Finding;
 
 /// How often the end is tried, 100 ms apart. A pause or a restart may still be under way at first.
@@ -73,12 +72,6 @@ async fn look_at_tag(cluster: &SimCluster, tag: usize, client: &mut SimClient) -
         cluster
             .nodes
             .find(format!("I16: {key} ends with {} bytes, and {least} were known: {learned:?}", journal.len()));
-    }
-    for (command, name, size) in [("STRLEN", "string", BALLAST_BYTES), ("SCARD", "set", BALLAST_MEMBERS)] {
-        let reply = ask(client, &format!("{command} {}", key_of(tag, name))).await?;
-        if reply != Value::Integer(size as i64) {
-            cluster.nodes.find(format!("I16: {} has the size {reply:?} instead of {size}", key_of(tag, name)));
-        }
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use simurgh_protocol::{HashSlot, SlotSet};
 use simurgh_system::facts::{GroupFact, Purged};
 
 use super::tags::SimCluster;
-use crate::swarm::contents::Contents;
+use crate::audit::{Contents, Way};
 use crate::tally;
 
 type Verdict = Result<(), String>;
@@ -134,6 +134,6 @@ impl SlotInvariants {
             return Ok(());
         };
         tally::reach("the keys of a migration were compared at its change of owner");
-        sent.difference(&held, Some(source_ms.max(target_ms))).map_or(Ok(()), Err)
+        sent.difference_from_copy(&held, Way::Migration, Some(source_ms.max(target_ms))).map_or(Ok(()), Err)
     }
 }

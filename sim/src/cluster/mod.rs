@@ -34,9 +34,9 @@ pub async fn run(world: SimWorld) {
     let mut of_groups = Invariants::new(cluster.nodes.clone());
     let mut of_slots = SlotInvariants::new(cluster.clone());
     let nodes = cluster.nodes.clone();
-    rehearsal::set_judge(move |fact| {
+    rehearsal::add_judge(move |fact| {
         of_groups.judge(fact);
-        if !nodes.is_twin_current() {
+        if !nodes.is_copy_current() {
             of_slots.judge(fact);
         }
     });

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use simurgh_cluster::group::{ClusterMap, GroupId, cluster_id};
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 use simurgh_protocol::mistakes::SearchMistake;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::{HashSlot, SlotSet};
@@ -13,9 +13,8 @@ use super::tags::{SimCluster, TAGS, key_of, slot_of, waiter_of};
 use super::{clients, ending, flush};
 use crate::client::{SimClient, redirected_to, text, try_ask};
 use crate::director::Steps;
-use crate::disk::DiskFaults;
 use crate::features::Feature;
-use crate::group::{self, GroupSteps, lasting, procedures, resources};
+use crate::group::{GroupSteps, lasting, procedures, resources};
 use crate::options::{LastingFault, Scenario};
 use crate::random::SeededRandom;
 use crate::tally;
@@ -24,8 +23,6 @@ use crate::world::{Finding, SimWorld};
 
 /// How long the director waits for a step of a migration.
 const STEP_PATIENCE: Duration = Duration::from_millis(1500);
-/// Longer than a node keeps its duty while it cannot save `cluster/state`.
-const STAND_ASIDE_MS: u64 = 3500;
 const DEAF_MS: u64 = 16_000;
 const ATTEMPTS: usize = 5;
 const DATABASES: u64 = 16;
@@ -57,20 +54,19 @@ impl Steps for ClusterSteps {
     async fn begin(&mut self) {
         self.cluster.nodes.start_all();
         if self.cluster.nodes.until_whole().await {
-            clients::start(&self.cluster).await;
-            group::start_swarm(&self.cluster.nodes);
+            clients::start(&self.cluster);
+            core::spawn(GroupSteps::new(self.cluster.nodes.clone()).meet_ambushes());
             self.faults.skew_clocks();
         }
     }
 
     async fn take_step(&mut self, number: usize) {
+        self.random = self.world.random_from_now("moves of the cluster");
         self.faults.begin_step(number);
         self.faults.work(40).await;
         if self.random.chance(self.by_keys_one_in()) {
             self.move_by_keys().await;
-        } else if !self.faults.take_aimed_step().await
-            && let Some(planned) = self.plan()
-        {
+        } else if let Some(planned) = self.plan() {
             self.migrate(&planned).await;
         }
         self.faults.work(80).await;
@@ -163,9 +159,6 @@ impl ClusterSteps {
             return flush::strike(&self.cluster, &self.faults, planned.source, planned.target).await;
         }
         let point = self.reach_any_step().await;
-        if self.world.options.adds(Feature::AimedFaults) && self.random.chance(4) {
-            return self.interrupt_export(planned).await;
-        }
         let leader = self.cluster.nodes.state().nodes.iter().find_map(|node| node.view.as_ref()?.leader);
         let leader = leader.and_then(|leader| self.cluster.index_of(leader)).unwrap_or(planned.source);
         let victim = *self.random.pick(&[planned.source, planned.source, planned.target, planned.target, leader]);
@@ -183,18 +176,6 @@ impl ClusterSteps {
             _ => self.faults.step().await,
         }
         point.into_iter().for_each(tally::reach);
-    }
-
-    /// The source cannot save a change of the map, so it stands aside. It may lead again while its migration still runs.
-    async fn interrupt_export(&mut self, planned: &Move) {
-        let source = &self.world.nodes[planned.source];
-        self.world.note_event(source, "has a full disk during its export", None);
-        self.world.set_resting(true);
-        self.faults.cut(planned.target, planned.source, 200);
-        source.platter.set_faults(DiskFaults { write_fails_one_in: 1, ..DiskFaults::default() });
-        self.faults.send_user_change(planned.source);
-        time::sleep(Duration::from_millis(STAND_ASIDE_MS)).await;
-        source.platter.set_faults(DiskFaults::default());
     }
 
     /// Waits for a random step of a migration that has just been ordered. Returns its name if it was reached.

@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 
+use crate::arguments::{program, quoted};
+
 /// The simulator's other options that a workload obeys.
 const SHARED: [&str; 7] = ["--", "--seeds", "--jobs", "--without", "--trace", "--html", "--scenario"];
 
@@ -48,12 +50,12 @@ impl CustomArguments {
 
     /// A command for the user to paste into a shell.
     pub(super) fn line(&self, task: &str, seed: u64, without: &[String]) -> String {
-        let mut words = vec![std::env::args().next().unwrap_or_default(), task.to_owned(), seed.to_string()];
+        let mut words = vec![task.to_owned(), seed.to_string()];
         words.extend(self.words());
         if !without.is_empty() {
             words.extend(["--without".to_owned(), without.join(",")]);
         }
-        words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+        words.iter().fold(program(), |line, word| format!("{line} {}", quoted(word)))
     }
 }
 
@@ -63,9 +65,4 @@ fn take_value(words: &mut Vec<String>, option: &str) -> anyhow::Result<Option<St
     words.drain(at..at + 2);
     ensure!(words.iter().all(|word| word != option), "{option} is given twice");
     Ok(Some(value))
-}
-
-fn quoted(word: &str) -> String {
-    let is_plain = word.chars().all(|letter| letter.is_alphanumeric() || "-_./:,+".contains(letter));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }

@@ -53,7 +53,7 @@ impl CustomNodes {
         let settings = configuration.of_node(0);
         let nodes = Arc::new(Self { world: world.clone(), group, topology, settings, roles: Mutex::default() });
         let observer = nodes.clone();
-        rehearsal::set_judge(move |fact| {
+        rehearsal::add_judge(move |fact| {
             if let Some(GroupFact::Stepped { view, .. }) = fact.downcast_ref() {
                 observer.observe(view);
             }

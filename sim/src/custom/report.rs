@@ -71,7 +71,7 @@ pub fn fail(world: &SimWorld, failure: Failure) {
 pub fn first_failure(world: &SimWorld) -> Option<Failure> {
     let (finding, text) = world.findings().into_iter().next()?;
     let kind = match finding {
-        Finding::Stuck | Finding::Open => FailureKind::Stuck,
+        Finding::Stuck => FailureKind::Stuck,
         _ if IS_MISTAKE.get() => FailureKind::Mistake,
         _ => FailureKind::Broken,
     };

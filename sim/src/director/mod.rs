@@ -16,6 +16,7 @@ use simurgh_kernel::core;
 
 use crate::features::Feature;
 use crate::options::{Course, LastingFault};
+use crate::steering::moments;
 use crate::world::SimWorld;
 use visitors::Visitors;
 
@@ -49,8 +50,10 @@ pub(crate) async fn direct(world: SimWorld, mut steps: impl Steps) {
             break;
         }
         visitors.arrive();
+        moments::set_open(true);
         steps.take_step(number).await;
     }
+    moments::set_open(false);
     world.end_steps();
     steps.end_faults().await;
     visitors.leave().await;
@@ -71,7 +74,7 @@ pub(crate) async fn direct(world: SimWorld, mut steps: impl Steps) {
 pub fn note_features(world: &SimWorld) {
     let options = &world.options;
     let topology = match options.course {
-        Course::Cluster => Feature::Cluster,
+        Course::Cluster | Course::Mishaps => Feature::Cluster,
         Course::Group => Feature::Group,
         _ if options.nodes > 1 => Feature::Replicas,
         _ => Feature::Node,
@@ -79,7 +82,7 @@ pub fn note_features(world: &SimWorld) {
     topology.note();
     Feature::Async.note_if(options.has_async_group());
     Feature::Quorum.note_if(options.has_groups() && !options.has_async_group());
-    Feature::Commands.note_if(options.has_groups() || options.course == Course::Swarm);
+    Feature::Commands.note_if(options.has_workload("commands") || options.course == Course::Swarm);
     Feature::Administration.note_if(options.swarm.has_administrator);
     Feature::Directives.note_if(!options.swarm.directives.is_empty());
     Feature::MemoryLimit.note_if(options.swarm.has(simurgh_protocol::config::ConfigKey::MaxMemory));

@@ -43,7 +43,7 @@ fn families_of(course: Course) -> &'static [&'static str] {
     match course {
         // Its judges bound how long a client waits.
         Course::Faults => QUIET_FAMILIES,
-        // Its steps count full syncs, make their own pauses, and wait until no key has an expiry.
+        // Its steps count full syncs, and make their own pauses.
         Course::Replication => &["walks", "directives", "connection", "tracking", "snapshots", "slow-scripts"],
         _ => &[
             "walks",

@@ -16,11 +16,11 @@ use simurgh_storage::cold::audit_space;
 use simurgh_system::Node;
 
 use super::disk::{SharedFaults, without_faults};
+use crate::audit::{Contents, Way};
 use crate::features::Feature;
 use crate::options::Course;
 use crate::random::SeededRandom;
 use crate::scenario::Scenario;
-use crate::swarm::contents::Contents;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
 
@@ -80,7 +80,7 @@ fn drop_and_judge(node: &Node, judges: bool) -> Result<(), String> {
             }
             let Some((contents, encodings)) = before else { continue };
             let after = read(shard)?;
-            if let Some(difference) = contents.difference(&after.0, None) {
+            if let Some(difference) = contents.difference_from_copy(&after.0, Way::Engine, None) {
                 return Err(format!("E4: dropping keys has changed the data: {difference}"));
             }
             if let Some((before, after)) = encodings.iter().zip(&after.1).find(|(before, after)| before != after) {

@@ -16,26 +16,15 @@ use simurgh_protocol::config::{ConfigKey, ConfigValues};
 
 use crate::disk::Platter;
 use crate::features::Feature;
-use crate::options::{Course, Scenario, TimelineOptions};
+use crate::options::{Course, TimelineOptions};
 use crate::random::SeededRandom;
 use crate::settings;
-
-/// The course of a timeline with engines.
-pub fn draw_course(seed: u64) -> Course {
-    match SeededRandom::of(seed, "director with engines").below(40) {
-        0 => Course::Cluster,
-        1 => Course::Group,
-        2 | 3 => Course::Replication,
-        4..9 => Course::Faults,
-        _ => Course::Swarm,
-    }
-}
 
 /// Whether this node has an engine. Some have none, so that the judges compare the two kinds.
 fn has_engine(options: &TimelineOptions, node: usize) -> bool {
     let is_plain =
         (1..options.nodes).contains(&node) && SeededRandom::of(options.seed, &format!("engine of {node}")).chance(3);
-    (matches!(options.scenario, Scenario::Engine(_)) || options.adds(Feature::Engine)) && !is_plain
+    options.adds(Feature::Engine) && !is_plain
 }
 
 /// Gives the node its engine, if it has one. Returns whether it has.

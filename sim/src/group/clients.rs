@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use simurgh_grammar::SwarmGenerator;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::resp::decode::Value;
 
@@ -11,8 +10,6 @@ use super::nodes::SimGroup;
 use crate::client::{SimClient, try_ask};
 use crate::random::SeededRandom;
 use crate::recording;
-use crate::request::Request;
-use crate::swarm::marks;
 
 /// Apart from the workloads and from the swarm's commands.
 pub const DATABASE: u64 = 12;
@@ -37,11 +34,6 @@ pub fn start(group: &Arc<SimGroup>) {
             core::spawn(recording::named(name, node as u64, use_journal(group.clone(), node, habit, random)));
         }
     }
-    start_swarm(group);
-}
-
-pub fn start_swarm(group: &Arc<SimGroup>) {
-    core::spawn(recording::named("swarm", 0, send_any_commands(group.clone())));
 }
 
 async fn use_journal(group: Arc<SimGroup>, node: usize, habit: Habit, mut random: SeededRandom) {
@@ -78,25 +70,5 @@ async fn use_journal(group: Arc<SimGroup>, node: usize, habit: Habit, mut random
         } else if habit != Habit::ReadsAny && end < least {
             group.find(format!("node {node} answers {request} with {end} bytes, although {least} were known before"));
         }
-    }
-}
-
-/// Whether the request could touch the keys that are judged.
-fn is_destructive(request: &Request) -> bool {
-    marks::erases(request) || request.iter().any(|word| word.eq_ignore_ascii_case(b"swapdb"))
-}
-
-/// The swarm's data commands. No model predicts their replies, but members must apply them alike.
-async fn send_any_commands(group: Arc<SimGroup>) {
-    let world = &group.world;
-    let mut random = SeededRandom::of(world.options.seed, "swarm of the group");
-    let mut grammar = SwarmGenerator::new(world.options.seed).fork(random.bits());
-    let mut client = world.hasty_client_in(0);
-    while !world.is_stopping() && !world.is_healed() {
-        time::sleep(Duration::from_millis(random.below(20))).await;
-        world.rest().await;
-        let mut requests = grammar.requests(world.server_clock().ms);
-        requests.retain(|request| !is_destructive(request));
-        client.try_pipeline(&requests, Duration::from_millis(500)).await;
     }
 }

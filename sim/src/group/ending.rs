@@ -7,8 +7,8 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::clients::DATABASE;
 use super::nodes::SimGroup;
+use crate::audit::{Contents, Way};
 use crate::client::{SimClient, text, try_ask};
-use crate::swarm::contents::Contents;
 use crate::world::Finding;
 
 /// How often the end is tried, 100 ms apart. A pause or a restart may still be under way at first.
@@ -65,7 +65,7 @@ pub fn compare_copies(group: &SimGroup, nodes: &[usize]) -> Result<(), &'static 
         return Err("one offset");
     }
     for (node, (_, contents)) in nodes.iter().zip(&copies) {
-        if let Some(difference) = first.difference(contents, None) {
+        if let Some(difference) = first.difference_from_copy(contents, Way::Replica, None) {
             group.find(format!("I15: nodes {} and {node} differ at one offset: {difference}", nodes[0]));
         }
     }

@@ -69,7 +69,7 @@ impl Invariants {
     }
 
     pub fn judge(&mut self, fact: &dyn Any) {
-        let is_copy = self.group.is_twin_current();
+        let is_copy = self.group.is_copy_current();
         if let Some(GroupFact::Stepped { view, .. }) = fact.downcast_ref()
             && let Err(what) = twin::judge(&self.group, view, is_copy)
             && self.group.world.findings().is_empty()

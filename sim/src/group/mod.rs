@@ -5,7 +5,6 @@
 //! | --- | --- |
 //! | `nodes` | the nodes' settings; each is started again when it ends |
 //! | `steps` | faults and operators' orders, which overlap |
-//! | `aimed` | steps that bring about rare elections |
 //! | `secret` | a change of `group-secret` during the steps |
 //! | `resolver`, `twin` | faults of the name server; a second installation from copies of the folders |
 //! | `orders`, `procedures` | an operator's commands: those for any moment, and those that rebuild a group |
@@ -17,7 +16,6 @@
 //! | `resources` | memory at its limit; tasks, sockets and files at rest |
 //! | `excess` | planted costs, which test those judges |
 
-mod aimed;
 mod clients;
 mod copies;
 mod cost;
@@ -41,11 +39,10 @@ use simurgh_protocol::mistakes::SearchMistake;
 use crate::director::{Steps, direct};
 use crate::options::{LastingFault, Scenario};
 use crate::world::SimWorld;
-pub(crate) use clients::{DATABASE, start_swarm};
+pub(crate) use clients::DATABASE;
 pub(crate) use ending::compare_copies;
 pub(crate) use invariants::Invariants;
 pub(crate) use journal::Journal;
-pub(crate) use lasting::{MENDED_FAULTS, OPEN_FAULTS, OpenFault};
 pub(crate) use nodes::SimGroup;
 pub(crate) use steps::{GroupSteps, OUTAGE_MS_MAX};
 
@@ -59,7 +56,7 @@ const COST_COUNTED_ONE_IN: u64 = 10;
 pub async fn run(world: SimWorld) {
     let group = SimGroup::draw(&world);
     let mut invariants = Invariants::new(group.clone());
-    rehearsal::set_judge(move |fact| invariants.judge(fact));
+    rehearsal::add_judge(move |fact| invariants.judge(fact));
     direct(world, GroupSteps::new(group)).await;
 }
 
@@ -68,6 +65,7 @@ impl Steps for GroupSteps {
         self.group.start_all();
         clients::start(&self.group);
         self.skew_clocks();
+        core::spawn(Self::new(self.group.clone()).meet_ambushes());
         // Faults also meet a group that is forming.
         if !self.random.chance(6) {
             self.group.until_whole().await;
@@ -77,9 +75,7 @@ impl Steps for GroupSteps {
     async fn take_step(&mut self, number: usize) {
         self.begin_step(number);
         self.work(60).await;
-        if !self.take_aimed_step().await {
-            self.step().await;
-        }
+        self.step().await;
         self.work(40).await;
         self.aftermath().await;
     }

@@ -15,7 +15,6 @@ use simurgh_protocol::resp::decode::Value;
 use super::journal::Journal;
 use super::{orders, resolver, secret};
 use crate::client::{SimClient, try_ask};
-use crate::features::Feature;
 use crate::lives::is_excusable;
 use crate::options::{Crash, LastingFault, Scenario};
 use crate::random::SeededRandom;
@@ -96,7 +95,7 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
     }
     if world.options.has_cluster_mode() {
         // The transactions of this workload use keys of any slots.
-        let has_transactions = world.options.clients.iter().any(|(name, count)| *name == "append" && *count > 0);
+        let has_transactions = world.options.has_workload("append");
         settings::set(&mut values, ConfigKey::ClusterEnabled, "yes");
         settings::set(&mut values, ConfigKey::ClusterDatabases, "16");
         settings::set(&mut values, ConfigKey::ClusterGroups, &world.options.groups.to_string());
@@ -146,9 +145,9 @@ impl SimGroup {
         self.world.find(Finding::Broken, what);
     }
 
-    /// Whether the caller runs in a second installation.
-    pub fn is_twin_current(&self) -> bool {
-        self.world.options.adds(Feature::Twin) && !self.world.nodes.iter().any(|node| node.machine.is_current())
+    /// Whether the caller runs on a copy of a folder: in a second installation, or for an audit.
+    pub fn is_copy_current(&self) -> bool {
+        !self.world.nodes.iter().any(|node| node.machine.is_current())
     }
 
     /// A node that takes itself for Raft's leader.

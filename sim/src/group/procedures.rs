@@ -13,10 +13,10 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::nodes::{SimGroup, name_of};
 use super::steps::{GroupSteps, OUTAGE_MS_MAX};
+use crate::audit::files_of;
 use crate::features::Feature;
 use crate::options::Crash;
 use crate::random::SeededRandom;
-use crate::swarm::fleet::files_of;
 use crate::world::node::host_and_port;
 use crate::world::{Finding, SimNode};
 use crate::{settings, tally};

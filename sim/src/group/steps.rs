@@ -12,18 +12,20 @@ use simurgh_kernel::{core, time};
 
 use super::nodes::{SimGroup, name_of};
 use super::{SPOILED_COMMAND, orders, resolver, twin};
+use crate::audit::files_of;
 use crate::client::{SimClient, text, try_ask};
 use crate::disk::DiskFaults;
 use crate::options::Crash;
 use crate::random::SeededRandom;
-use crate::swarm::fleet::files_of;
+use crate::steering::moments::{self, Ambush, Fault};
 use crate::timeline::CLIENTS;
 use crate::trouble::{self, TroubleKind};
-use crate::world::{Finding, SimWorld};
+use crate::world::{Finding, SimNode, SimWorld};
 use crate::{request, tally};
 
 /// About the time of a failover, and more.
 pub const OUTAGE_MS_MAX: u64 = 2500;
+const SLOW_FULL_SYNCS: &str = "CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 0 rdb-key-save-delay 1000000";
 
 pub struct GroupSteps {
     pub(super) group: Arc<SimGroup>,
@@ -38,7 +40,8 @@ impl GroupSteps {
         Self { random: SeededRandom::of(world.options.seed, "steps of the group"), group, world, user_changes: 0 }
     }
 
-    pub fn begin_step(&self, number: usize) {
+    pub fn begin_step(&mut self, number: usize) {
+        self.random = self.world.random_from_now("steps of the group");
         wires::set_faults(self.world.options.network.clone());
         orders::give(&self.group, number);
         resolver::disturb(&self.world, number);
@@ -97,7 +100,7 @@ impl GroupSteps {
     pub async fn step(&mut self) {
         let node = if self.random.chance(2) { self.primary() } else { self.any_node() };
         let is_only_copy = self.world.nodes.len() == self.world.options.groups;
-        match self.random.below(28) {
+        match self.random.below(27) {
             19 | 20 | 23 if is_only_copy => self.crash(node),
             // A node that is removed from one of several groups would join whichever is the smallest.
             21 if self.world.options.groups > 1 => self.stop(node),
@@ -124,8 +127,27 @@ impl GroupSteps {
             22 => self.spoil_stream(),
             23 => self.damage_files(node).await,
             24 => self.crash_at_start(node).await,
-            25 => self.break_connection(node),
             _ => self.strike_at_change_of_members().await,
+        }
+    }
+
+    /// Runs beside the steps.
+    pub async fn meet_ambushes(mut self) {
+        loop {
+            let Ambush { node, fault } = moments::next_ambush().await;
+            self.random = self.world.random_from_now("ambush");
+            match fault {
+                Fault::Kill | Fault::Power => self.crash(node),
+                Fault::Stop => self.stop(node),
+                Fault::Pause => self.trouble(node, TroubleKind::Pause),
+                Fault::Cut => self.isolate(node),
+                Fault::Reset => self.world.reset_links(node),
+                Fault::Disk => self.fail_disk(node),
+                Fault::Order if self.world.options.has_cluster_mode() => {
+                    self.send(node, "CLUSTER FAILOVER FORCE".into())
+                }
+                Fault::Order => self.send(node, format!("GROUP SWITCHOVER {}", name_of(node))),
+            }
         }
     }
 
@@ -143,23 +165,6 @@ impl GroupSteps {
             self.group.crash(node, *self.random.pick(&[Crash::Kill, Crash::Power]), 20);
             time::sleep(Duration::from_millis(self.random.between(21, 80))).await;
         }
-    }
-
-    /// A client's connection panics, or the client closes its sending side, while a write waits for its quorum.
-    fn break_connection(&mut self, node: usize) {
-        let panics = self.random.chance(2);
-        self.note(node, if panics { "has a connection that panics" } else { "has a client that stops sending" });
-        let broken = async move {
-            let mut client = SimClient::of(node);
-            client.open().await?;
-            client.send(&[&[b"INCR", b"broken"]]).await?;
-            if panics {
-                client.send(&[&[b"DEBUG", b"PANIC-CONNECTION"]]).await?;
-                tally::fired("P5");
-            }
-            client.finish().await
-        };
-        core::spawn(async move { drop(time::timeout(Duration::from_secs(6), broken).await) });
     }
 
     pub fn stop(&mut self, node: usize) {
@@ -330,6 +335,27 @@ impl GroupSteps {
         }
     }
 
+    /// The members drop their data for a full sync, and the primary dies before it ends. One of them must lead from its files.
+    async fn interrupt_full_syncs(&mut self) {
+        if !self.calm().await {
+            return;
+        }
+        let primary = self.primary();
+        try_ask(&mut SimClient::of(primary), SLOW_FULL_SYNCS, 300).await;
+        self.spoil_stream();
+        let is_unloaded = |node: &&SimNode| node.server().is_some_and(|server| server.store.is_unloaded());
+        for _ in 0..OUTAGE_MS_MAX / 2 {
+            time::sleep(Duration::from_millis(1)).await;
+            if let Some(first) = self.world.nodes.iter().find(is_unloaded) {
+                // One snapshot runs at a time, so the other members get theirs only after this one.
+                wires::sever(first.address.ip(), self.world.nodes[primary].address);
+                time::sleep(Duration::from_millis(500)).await;
+                break;
+            }
+        }
+        self.group.crash(primary, Crash::Kill, OUTAGE_MS_MAX);
+    }
+
     /// The primary sends a command that fails on every member, in the middle of a batch.
     pub fn spoil_stream(&self) {
         self.send(self.primary(), format!("INCR spoiled;DEBUG REPLICATE {SPOILED_COMMAND};INCR spoiled"));
@@ -347,6 +373,7 @@ impl GroupSteps {
     }
 
     pub fn heal(&self) {
+        moments::set_open(false);
         wires::heal();
         wires::set_faults(Faults::default());
         self.world.nodes.iter().for_each(|node| node.platter.set_faults(DiskFaults::default()));

@@ -13,11 +13,11 @@ use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use super::nodes::SimGroup;
 use super::resolver::listed_address;
 use super::steps::OUTAGE_MS_MAX;
+use crate::audit::files_of;
 use crate::disk::{DiskFaults, Platter};
 use crate::features::Feature;
 use crate::random::SeededRandom;
 use crate::settings;
-use crate::swarm::fleet::files_of;
 use crate::world::SimNode;
 
 /// The index of the first copy's machine.

@@ -1,14 +1,8 @@
-//! The faults that stay while the nodes must serve, and which timelines get one.
+//! The faults that stay while the nodes must serve.
 
-use super::{Course, Scenario, TimelineOptions};
+use super::{Course, TimelineOptions};
 use crate::features::Feature;
-use crate::focus;
 use crate::random::SeededRandom;
-
-/// The share of the timelines with several nodes.
-const GROUP_ONE_IN: u64 = 8;
-/// In the ordinary mix they replace timelines of [`Course::Faults`], which cost about as much.
-const FAULTS_ONE_IN: u64 = 4;
 
 crate::named_enum! {
     /// What the nodes must serve through. The first kinds strike any minority of a group.
@@ -65,7 +59,7 @@ impl LastingFault {
             Course::Group | Course::Cluster => true,
             // Nothing replaces a primary here, so only a replica is struck.
             Course::Replication => self <= Self::CutLinks && self != Self::CutBus,
-            Course::Faults | Course::Operator | Course::Swarm => false,
+            Course::Faults | Course::Operator | Course::Mishaps | Course::Swarm => false,
         }
     }
 
@@ -83,70 +77,11 @@ impl LastingFault {
     }
 }
 
-/// Which timelines get a lasting fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LastingChoice {
-    /// Those whose seeds draw one.
-    Share,
-    /// `--lasting`: all, each with the fault that its seed draws.
-    All,
-    /// `--lasting=NAME`: all, with this fault.
-    Only(LastingFault),
-}
-
-impl LastingChoice {
-    /// The word of the command line that makes this choice.
-    pub fn argument(self) -> Option<String> {
-        match self {
-            Self::Share => None,
-            Self::All => Some("--lasting".to_owned()),
-            Self::Only(fault) => Some(format!("--lasting={fault}")),
-        }
-    }
-}
-
 impl TimelineOptions {
-    /// Aims the timeline at a lasting fault if it gets one, and otherwise at its planted mistake or its story.
-    pub(super) fn aim(&mut self, choice: LastingChoice) {
-        if choice == LastingChoice::Share {
-            focus::apply(self);
-        } else {
-            self.course = match self.scenario {
-                Scenario::Replication(_) => Course::Replication,
-                Scenario::Cluster(_) => Course::Cluster,
-                Scenario::Mixed => Course::draw_evenly(self.seed),
-                Scenario::Search(_) => Course::draw_for_search(self.seed),
-                _ => Course::Group,
-            };
-        }
-        let mut random = SeededRandom::of(self.seed, "lasting fault");
-        let mut faults = LastingFault::ALL.to_vec();
-        faults.retain(|fault| self.course != Course::Replication || fault.fits(self.course));
-        let drawn = *random.pick(&faults);
-        self.lasting = match choice {
-            LastingChoice::Only(fault) => Some(fault),
-            LastingChoice::All => Some(drawn),
-            LastingChoice::Share => random.chance(self.lasting_one_in()).then_some(drawn).or(self.lasting),
-        };
-        if self.lasting.is_some_and(|fault| !fault.fits(self.course)) {
-            self.course = Course::Group;
-        }
-    }
-
-    /// 0 for never.
-    fn lasting_one_in(&self) -> u64 {
-        match (self.scenario, self.course) {
-            (Scenario::Mixed, Course::Replication | Course::Group | Course::Cluster) => GROUP_ONE_IN,
-            _ if focus::regressions().any(|(seed, _)| seed == self.seed) => 0,
-            (Scenario::Node, Course::Faults) => FAULTS_ONE_IN,
-            (Scenario::Group(None) | Scenario::Engine(None), Course::Group) => GROUP_ONE_IN,
-            _ => 0,
-        }
-    }
-
     /// The lasting fault takes the place of most steps.
     pub(super) fn fit_lasting(&mut self, fault: LastingFault) {
-        self.steps = usize::from(SeededRandom::of(self.seed, "step before the lasting fault").chance(4));
+        let one_in = if self.scenario.is_sound() { 2 } else { 4 };
+        self.steps = usize::from(SeededRandom::of(self.seed, "step before the lasting fault").chance(one_in));
         self.nodes = if fault.needs_three_copies() { 3 } else { self.nodes.min(5) };
         if self.course == Course::Cluster {
             self.groups = 2;
@@ -160,19 +95,19 @@ impl TimelineOptions {
 
     /// With knobs, writes wait for a checkpoint after a few keys. Its syncs alone would exceed the bounds of a slow disk.
     pub(super) fn fit_slow_engine(&mut self) {
-        let has_engine = self.adds(Feature::Engine) || matches!(self.scenario, Scenario::Engine(_));
         let is_slow = matches!(self.lasting, Some(LastingFault::SlowDisk | LastingFault::SlowSurvivors));
-        self.has_knobs &= !(has_engine && is_slow);
+        self.has_knobs &= !(self.adds(Feature::Engine) && is_slow);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::Scenario;
 
     #[test]
     fn the_ordinary_mix_draws_every_fault() {
-        let drawn: Vec<_> = (0..2000).filter_map(|seed| TimelineOptions::draw(seed, Scenario::Node).lasting).collect();
+        let drawn: Vec<_> = (0..4000).filter_map(|seed| TimelineOptions::draw(seed, Scenario::Mixed).lasting).collect();
         for fault in LastingFault::ALL {
             assert!(drawn.contains(fault), "{fault}");
         }

@@ -1,26 +1,24 @@
 //! The features that a timeline gets besides those of its course. Each has its own random stream, so none depends on another.
 
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::mistakes::{EngineMistake, GroupMistake};
 
-use super::{Course, Scenario, TimelineOptions};
+use super::{Course, TimelineOptions};
 use crate::features::Feature;
 use crate::random::SeededRandom;
 use crate::swarm::directives;
-use crate::workload;
 
 /// Each feature that can be added, and the courses that take it. Any other course has it anyway, or has the reason here.
 const ADDED: [(Feature, &[Course]); 13] = {
-    use Course::{Cluster, Faults, Group, Operator, Replication, Swarm};
+    use Course::{Cluster, Faults, Group, Mishaps, Operator, Replication, Swarm};
     [
         // The operator starts from other servers' folders, and switches the append-only file off.
-        (Feature::Engine, &[Faults, Swarm, Replication, Group, Cluster]),
+        (Feature::Engine, &[Faults, Swarm, Replication, Group, Cluster, Mishaps]),
         // On a single node, the exact workloads allow a refusal only for a failing disk.
         (Feature::FailingEngine, &[Swarm, Replication, Group, Cluster]),
         (Feature::MemoryLimit, &[Replication, Group, Cluster]),
         (Feature::Directives, &[Faults, Operator, Replication, Group, Cluster]),
-        // The swarm erases and evicts any key, and the operator changes what is promised.
-        (Feature::Workloads, &[Replication, Group, Cluster]),
+        // A mishap loses a disk only while it knows that another node has the keys.
+        (Feature::Ambushes, &[Faults, Swarm, Replication, Group, Cluster]),
         (Feature::Administration, &[Faults, Replication, Group, Cluster]),
         (Feature::Orders, &[Group, Cluster]),
         (Feature::Procedure, &[Group, Cluster]),
@@ -39,46 +37,16 @@ impl TimelineOptions {
     }
 
     pub(super) fn mix(&mut self) {
-        if self.scenario == Scenario::Engine(Some(EngineMistake::ExecWithoutKeys)) {
-            // Reads fail only on the lone node of a swarm.
-            self.nodes = 1;
-            self.added.push(Feature::FailingEngine);
-        }
-        match self.scenario {
-            Scenario::Group(Some(GroupMistake::NamesForgotten)) => self.added.push(Feature::Names),
-            Scenario::Group(Some(GroupMistake::CopyDialsOriginal)) => self.added.push(Feature::Twin),
-            _ => {}
-        }
-        if !self.scenario.is_mixed() {
-            return;
-        }
         for (feature, courses) in ADDED {
             if courses.contains(&self.course) && SeededRandom::of(self.seed, &format!("added {feature}")).chance(2) {
                 self.added.push(feature);
             }
         }
-        if self.course == Course::Faults {
-            self.clients.insert("detours", SeededRandom::of(self.seed, "detours").below(2));
-        }
-        // Most features act during the steps.
-        if self.lasting.is_some() {
-            self.steps = 1;
-        }
     }
 
-    /// How many clients run this workload.
-    pub fn clients_of(&self, workload: &workload::Workload) -> u64 {
-        // These judges hold across failovers. A counter must lose nothing, and keys of several slots need one node.
-        let added: &[&str] = match self.course {
-            _ if !self.adds(Feature::Workloads) => &[],
-            Course::Replication => &["bank", "mirror"],
-            _ if self.has_cluster_mode() => &["counter", "swap"],
-            _ => &["bank", "mirror", "counter", "swap", "echo"],
-        };
-        if added.contains(&workload.name) {
-            return (workload.draw)(&mut SeededRandom::of(self.seed, workload.group)).min(2);
-        }
-        self.clients.get(workload.name).copied().unwrap_or(0)
+    /// Whether a key with an expiry may be evicted. Behind a lasting fault, a group's judge of resources sets a limit too.
+    pub fn may_evict(&self) -> bool {
+        self.adds(Feature::MemoryLimit) || self.has_groups() && self.lasting.is_some()
     }
 
     /// The directives that nodes get besides those of the course.
@@ -91,6 +59,7 @@ impl TimelineOptions {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::Scenario;
 
     #[test]
     fn each_course_gets_each_of_its_features_with_and_without_each_other() {
@@ -103,15 +72,6 @@ mod tests {
                     assert!(having().any(|options| !options.adds(*other)), "{course:?} {feature} {other}");
                 }
             }
-        }
-    }
-
-    #[test]
-    fn a_regression_seed_gets_only_what_it_names() {
-        for (seed, _) in crate::focus::regressions()
-            .filter(|(_, parts)| !parts.starts_with("mixed") && !parts.starts_with("search "))
-        {
-            assert!(TimelineOptions::draw(seed, Scenario::Node).added.is_empty(), "{seed}");
         }
     }
 }

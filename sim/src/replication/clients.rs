@@ -35,12 +35,11 @@ pub fn client_of(node: usize) -> SimClient {
 /// Reads a node, trying until it answers, and judges what it shows.
 pub async fn observe(history: &GroupHistory, node: usize, client: &mut SimClient) -> Observation {
     loop {
-        let reply =
-            client.ask("MULTI;INFO server stats replication keyspace;DEBUG DIGEST;GET left;GET right;EXEC").await;
+        let reply = client.ask("MULTI;INFO server stats replication;GET left;GET right;EXEC").await;
         if let Ok(Value::Array(items)) = reply
-            && let [info, digest, left, right] = &items[..]
+            && let [info, left, right] = &items[..]
         {
-            let seen = Observation { info: text(info), digest: text(digest), journals: [text(left), text(right)] };
+            let seen = Observation { info: text(info), journals: [text(left), text(right)] };
             history.judge(node, &seen);
             return seen;
         }

@@ -9,7 +9,6 @@ use crate::world::{Finding, SimWorld};
 #[derive(Debug)]
 pub struct Observation {
     pub info: String,
-    pub digest: String,
     /// Two keys to which each transaction of the writer appends its number.
     pub journals: [String; 2],
 }
@@ -28,17 +27,11 @@ impl Observation {
     pub fn numbers(&self) -> impl Iterator<Item = u64> {
         self.journals[0].split_whitespace().map(|word| word.parse().unwrap_or(0))
     }
-
-    /// The digest leaves out keys that have expired by the node's own clock, so it is comparable only without any.
-    pub fn has_expiring_keys(&self) -> bool {
-        self.info.lines().any(|line| line.starts_with("db") && !line.contains(",expires=0"))
-    }
 }
 
 /// What the observations so far have shown.
 #[derive(Debug, Default)]
 struct GroupFacts {
-    digests: BTreeMap<(String, String), String>,
     /// The process that has written under each replication id.
     owners: BTreeMap<String, String>,
     /// The transaction before each one.
@@ -55,16 +48,11 @@ impl GroupFacts {
                 "holds no prefix of a primary's history",
             )?;
         }
-        if seen.field("repl_backlog_active") != "1" {
-            return Ok(());
-        }
-        if seen.field("role") == "master" {
+        if seen.field("repl_backlog_active") == "1" && seen.field("role") == "master" {
             let owner = self.owners.entry(seen.place().0).or_insert_with(|| seen.field("run_id").to_owned());
             check(owner == seen.field("run_id"), "writes under the id of another process")?;
         }
-        let is_same = seen.has_expiring_keys()
-            || *self.digests.entry(seen.place()).or_insert_with(|| seen.digest.clone()) == seen.digest;
-        check(is_same, "has other data than was seen at this offset before")
+        Ok(())
     }
 }
 
@@ -85,7 +73,7 @@ impl GroupHistory {
     }
 
     pub fn judge(&self, node: usize, seen: &Observation) {
-        self.world.trace.note("observer", format_args!("node {node} at {:?}: {}", seen.place(), seen.digest));
+        self.world.trace.note("observer", format_args!("node {node} at {:?}", seen.place()));
         let verdict = self.lock().judge(seen);
         if let Err(what) = verdict {
             self.world.find(Finding::Broken, format!("node {node} at {:?} {what}", seen.place()));

@@ -20,6 +20,7 @@ use crate::features::Feature;
 use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
 use crate::recording;
+use crate::steering::moments::{self, Ambush, Fault};
 use crate::world::node::{address_of, host_and_port};
 use crate::world::promises::first_broken;
 use crate::world::{Finding, SimWorld};
@@ -70,8 +71,15 @@ impl Steps for ReplicationGroup {
     }
 
     async fn take_step(&mut self, _: usize) {
-        self.pause(300).await;
-        self.step().await;
+        self.random = self.world.random_from_now("replication");
+        // The judges of a step allow for no second fault, so an ambush takes the step's place.
+        match moments::unless_ambushed(self.pause(300)).await {
+            Ok(()) => self.step().await,
+            Err(Ambush { node, fault: Fault::Disk }) => self.fail_disk(node).await,
+            Err(Ambush { node, fault: Fault::Cut | Fault::Reset }) => self.world.reset_links(node),
+            Err(Ambush { node, fault: Fault::Order }) if node != self.primary => self.promote(node).await,
+            Err(Ambush { node, .. }) => self.restart(node).await,
+        }
         self.resume();
     }
 
@@ -157,8 +165,7 @@ impl ReplicationGroup {
             for node in 0..self.members.len() {
                 all.push(self.observe(node).await);
             }
-            let is_level = |seen: &Observation| seen.place() == all[0].place() && !seen.has_expiring_keys();
-            if all.iter().all(|seen| is_level(seen) && seen.field("master_link_status") != "down") {
+            if all.iter().all(|seen| seen.place() == all[0].place() && seen.field("master_link_status") != "down") {
                 let held: BTreeSet<u64> = all[self.primary].numbers().collect();
                 if let Some(promise) = first_broken(&promised, &held) {
                     self.world.find(Finding::Broken, format!("`left` lacks {promise}"));

@@ -85,6 +85,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("auto-aof-rewrite-min-size", &["2kb", "20kb"]),
     ("rdb-key-save-delay", &["100", "1000", "5000"]),
     ("key-load-delay", &["100", "1000", "5000"]),
+    ("slowlog-log-slower-than", &["0", "0", "1", "-1"]),
     ("latency-tracking-info-percentiles", &["", "0 100"]),
     ("notify-keyspace-events", &["KEA", "Exe", "KEAnm", "KEASTIV", ""]),
     ("list-max-listpack-size", &["1", "2", "4", "-1"]),
@@ -93,6 +94,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("repl-timeout", &["2", "5"]),
     ("repl-ping-replica-period", &["1"]),
     ("repl-backlog-size", &["1", "16kb"]),
+    ("repl-log-size", &["0", "500", "5kb"]),
     ("repl-throttle-bytes", &["0", "1", "200"]),
     ("repl-diskless-sync-delay", &["0", "1"]),
     ("replica-announce-ip", &["", "10.0.9.9"]),
@@ -136,6 +138,15 @@ const NUMBERS: [i64; 6] = [0, 1, 2, 3, 8, 64];
 /// Directives that are drawn more often than the rest, because they open whole features: one timeline in so many.
 const FREQUENT: &[(ConfigKey, u64)] =
     &[(ConfigKey::MaxMemory, 3), (ConfigKey::RdbKeySaveDelay, 2), (ConfigKey::KeyLoadDelay, 3), (ConfigKey::Hz, 3)];
+
+/// A limit, and a directive that is drawn with it, because otherwise the limit would seldom be reached.
+const COMPANIONS: &[(ConfigKey, ConfigKey)] = &[
+    (ConfigKey::MaxMemory, ConfigKey::MaxMemoryPolicy),
+    (ConfigKey::ReplLogSize, ConfigKey::ReplLogRetention),
+    (ConfigKey::SlowlogMaxLen, ConfigKey::SlowlogLogSlowerThan),
+    (ConfigKey::CommandlogLargeRequestMaxLen, ConfigKey::CommandlogRequestLargerThan),
+    (ConfigKey::CommandlogLargeReplyMaxLen, ConfigKey::CommandlogReplyLargerThan),
+];
 
 /// Directives of a full sync, which every timeline with replicas has.
 const SYNCING: &[ConfigKey] = &[ConfigKey::ReplDisklessLoad, ConfigKey::ReplDisklessSyncDelay];
@@ -203,8 +214,10 @@ pub fn draw(nodes: usize, random: &mut SeededRandom) -> Vec<ConfigKey> {
         None => usual_one_in,
     };
     let mut keys: Vec<_> = wanted().filter(|key| !GIVEN.contains(key) && random.chance(one_in(*key))).collect();
-    if keys.contains(&ConfigKey::MaxMemory) && !keys.contains(&ConfigKey::MaxMemoryPolicy) {
-        keys.push(ConfigKey::MaxMemoryPolicy);
+    for (limit, companion) in COMPANIONS {
+        if keys.contains(limit) && !keys.contains(companion) {
+            keys.push(*companion);
+        }
     }
     if DIVERGING.iter().any(|key| keys.contains(key)) {
         keys.retain(|key| *key != ConfigKey::PropagationErrorBehavior);

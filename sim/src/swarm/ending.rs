@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_system::Node;
 
-use super::contents::Contents;
-use super::fleet::{Fleet, MemberState, files_of, read_patiently};
+use super::fleet::{Fleet, MemberState};
+use crate::audit::{Contents, Way, files_of, has_passing_index, read_patiently};
 use crate::client::text;
 use crate::tally;
 use crate::world::Finding;
@@ -75,13 +74,6 @@ async fn settle(fleet: &Fleet) -> Option<()> {
     None
 }
 
-/// Whether an index is being built, or is about to be dropped with its keys.
-fn has_passing_index(server: &Node) -> bool {
-    let is_primary = !server.store.replication.is_replica();
-    let roster = server.store.indexes.roster();
-    roster.members.iter().any(|it| !it.life.is_walked() || is_primary && it.definition.temporary_seconds().is_some())
-}
-
 /// Lets the node check its shards, and compare its indexes with fresh builds.
 async fn audit(fleet: &Fleet, node: usize) -> Option<()> {
     match Fleet::try_ask(node, "DEBUG AUDIT").await {
@@ -111,7 +103,7 @@ async fn compare_nodes(fleet: &Fleet) -> Option<()> {
         if fleet.plan().may_diverge() {
             continue;
         }
-        require_same(fleet, &expected, &contents, &format!("the primary {primary} and node {node}"))?;
+        require_same(fleet, &expected, &contents, Way::Replica, &format!("the primary {primary} and node {node}"))?;
         if libraries(fleet, node).await? != expected_libraries {
             world.find(Finding::Broken, format!("the primary {primary} and node {node} have other functions"));
         }
@@ -138,7 +130,7 @@ async fn reload(fleet: &Fleet, node: usize) -> Option<()> {
     let before = read(fleet, node).await?;
     fleet.insist(node, "DEBUG RELOAD").await?;
     audit(fleet, node).await?;
-    require_same(fleet, &before, &read(fleet, node).await?, &format!("node {node} and its reload"))
+    require_same(fleet, &before, &read(fleet, node).await?, Way::Snapshot, &format!("node {node} and its reload"))
 }
 
 /// Stops the node with a snapshot, and loads that and its append-only file.
@@ -158,10 +150,22 @@ async fn restart(fleet: &Fleet, node: usize) -> Option<()> {
     }
     tally::used("shutdown");
     let files = files_of(&place.platter);
-    require_same(fleet, &before, &fleet.load(node, &files, false).await?, &format!("node {node} and its snapshot"))?;
+    require_same(
+        fleet,
+        &before,
+        &fleet.load(node, &files, false).await?,
+        Way::Snapshot,
+        &format!("node {node} and its snapshot"),
+    )?;
     // A replica's own changes are not in its file.
     if is_append_only && !fleet.plan().may_diverge() {
-        require_same(fleet, &before, &fleet.load(node, &files, true).await?, &format!("node {node} and its log"))?;
+        require_same(
+            fleet,
+            &before,
+            &fleet.load(node, &files, true).await?,
+            Way::Log,
+            &format!("node {node} and its log"),
+        )?;
     }
     Some(())
 }
@@ -175,9 +179,9 @@ async fn read(fleet: &Fleet, node: usize) -> Option<Contents> {
 }
 
 /// The two were read at different times, so what has expired by now is left out.
-fn require_same(fleet: &Fleet, one: &Contents, other: &Contents, which: &str) -> Option<()> {
-    let now_ms = fleet.world.nodes.iter().map(|node| node.clock().ms + 1).max();
-    let Some(difference) = one.difference(other, now_ms) else { return Some(()) };
+fn require_same(fleet: &Fleet, one: &Contents, other: &Contents, way: Way, which: &str) -> Option<()> {
+    let now_ms = Some(fleet.world.server_clock().ahead_ms + 1);
+    let Some(difference) = one.difference_from_copy(other, way, now_ms) else { return Some(()) };
     fleet.world.find(Finding::Broken, format!("{which} differ: {difference}"));
     None
 }

@@ -8,12 +8,11 @@ use simurgh_kernel::time;
 use simurgh_protocol::config::{ConfigKey, ConfigSource, ConfigValues};
 use simurgh_protocol::resp::decode::Value;
 
-use super::contents::Contents;
 use super::marks::{MARKS, Mark};
 use super::plan::{PASSWORD, SwarmPlan};
 use super::{directives, reach};
+use crate::audit::{self, Contents, Files, files_of};
 use crate::client::{SimClient, text, try_ask};
-use crate::disk::{DiskFaults, Platter};
 use crate::lives::is_excusable;
 use crate::options::Crash;
 use crate::random::SeededRandom;
@@ -22,19 +21,13 @@ use crate::tally;
 use crate::world::node::host_and_port;
 use crate::world::process::EXIT_CODE_1;
 use crate::world::promises::{Promise, Survives, first_broken};
-use crate::world::{Finding, SimNode, SimWorld};
-
-/// The indexes of spare nodes follow this one.
-const SPARES: usize = 100;
+use crate::world::{Finding, SimWorld};
 
 /// The error of a start that SHUTDOWN has ended.
 const STOPPED_LOADING: &str = "asked to stop while loading";
 
 /// After this time a request to stop was refused, lost or aborted.
 const STOP_NS_MAX: u64 = 4_000_000_000;
-
-/// The files that a life left, as paths and bytes.
-pub type Files = Vec<(String, Vec<u8>)>;
 
 /// The part of a node that never changes.
 pub struct Member {
@@ -80,9 +73,6 @@ pub struct FleetState {
     pub marks: u64,
     /// How often files were judged without a crash since the director's last step.
     pub rehearsals: u64,
-    /// Idle nodes that load copies of files, where no primary and no client can change them.
-    spares: Vec<SimNode>,
-    spares_made: usize,
     /// Set in the end, when nodes stay down.
     pub is_over: bool,
 }
@@ -259,50 +249,10 @@ impl Fleet {
         }
     }
 
-    /// What a lone server loads from a copy of the node's files. None, with a finding, if it does not start.
+    /// What a lone server loads from a copy of the node's files.
     pub async fn load(&self, node: usize, files: &Files, append_only: bool) -> Option<Contents> {
-        let (spare, own) = (self.take_spare(), &self.members[node].settings);
-        spare.platter.wipe();
-        files.iter().for_each(|(path, bytes)| spare.platter.put(path, bytes));
-        let mut settings = persistence_settings(1, 2, PersistenceSettings { append_only, ..Default::default() });
-        for key in directives::COMMON.iter().filter_map(|name| ConfigKey::named(name.as_bytes())) {
-            settings::set(&mut settings, key, &String::from_utf8_lossy(&own.text(key)));
-        }
-        let mut contents = None;
-        match spare.serving(&mut self.world.start(&spare, settings)).await {
-            Ok(()) => contents = read_patiently(&spare).await,
-            Err(end) => self.world.find(Finding::Broken, format!("the files of node {node} do not load: {end:?}")),
-        }
-        spare.end_process();
-        self.state().spares.insert(0, spare);
-        contents
+        audit::load(&self.world, files, &self.members[node].settings, append_only).await
     }
-
-    fn take_spare(&self) -> SimNode {
-        let mut state = self.state();
-        state.spares.pop().unwrap_or_else(|| {
-            let platter = Platter::new(self.world.options.seed, DiskFaults::default());
-            platter.set_quick(true);
-            state.spares_made += 1;
-            SimNode::new(SPARES + state.spares_made, platter)
-        })
-    }
-}
-
-/// Reads a node's data as soon as no shard is held. None if the node does not serve.
-pub async fn read_patiently(node: &SimNode) -> Option<Contents> {
-    for _ in 0..10_000 {
-        if let Some((_, contents)) = Contents::read(&*node.server()?) {
-            return Some(contents);
-        }
-        time::sleep(Duration::from_millis(1)).await;
-    }
-    None
-}
-
-/// The files as a restart would read them now.
-pub fn files_of(platter: &Platter) -> Files {
-    platter.paths().into_iter().filter_map(|path| platter.get(&path).map(|bytes| (path, bytes))).collect()
 }
 
 fn draw_settings(world: &SimWorld, node: usize, persistence: PersistenceSettings) -> ConfigValues {

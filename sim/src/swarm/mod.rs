@@ -14,13 +14,12 @@
 //! | `clients`, `habits`, `repertoire` | the clients, and how each behaves |
 //! | `marks`, `witness` | their numbered writes, and the promises about them |
 //! | `fleet`, `steps` | the nodes, each restarted when it ends; what the director does to them |
-//! | `contents`, `sampler`, `ending` | a node's data; the judges that compare it during the timeline and in the end |
+//! | `ending` | the judges in the end. Until then, [`crate::audit`] compares the nodes |
 //! | `reach` | the check that a campaign has used every command and directive |
 
 pub mod administration;
 #[cfg(madsim)]
 mod clients;
-pub mod contents;
 pub mod directives;
 #[cfg(madsim)]
 mod ending;
@@ -32,8 +31,6 @@ pub mod plan;
 pub mod reach;
 pub mod repertoire;
 pub mod rows;
-#[cfg(madsim)]
-mod sampler;
 #[cfg(madsim)]
 mod steps;
 #[cfg(madsim)]

@@ -99,6 +99,28 @@ impl SwarmPlan {
         fixed.into_iter().chain(families).chain(directives).chain(groups).chain(clients).collect()
     }
 
+    /// Keeps only an administrator, and the directives that open short moments.
+    pub fn focus(&mut self) {
+        self.families.clear();
+        self.directives.retain(|key| [ConfigKey::Hz, ConfigKey::RdbKeySaveDelay].contains(key));
+        (self.has_administrator, self.may_flush, self.listeners) = (true, false, 0);
+    }
+
+    /// Adds a part. Returns false if the swarm has no such part.
+    pub fn with(&mut self, part: &str) -> bool {
+        match part.split_once(':').unwrap_or((part, "")) {
+            ("waiting-consumers", "") => self.needs_waiting_consumers = true,
+            ("cache", "") => {
+                self.directives.extend([ConfigKey::MaxMemory, ConfigKey::MaxMemoryPolicy]);
+                self.cache_one_in = 2;
+            }
+            ("family", name) if let Some(family) = administration::family(name) => self.families.push(family.name),
+            ("directive", name) if let Some(key) = ConfigKey::named(name.as_bytes()) => self.directives.push(key),
+            _ => return false,
+        }
+        true
+    }
+
     /// Removes a part. Returns false if the swarm has no such part.
     pub fn without(&mut self, part: &str) -> bool {
         if let Some(count) = part.strip_prefix("clients-beyond-").and_then(|count| count.parse().ok()) {

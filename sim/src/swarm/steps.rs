@@ -7,18 +7,19 @@ use std::time::Duration;
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 use simurgh_kernel::net::wires;
 use simurgh_kernel::{core, time};
-use simurgh_protocol::config::ConfigKey;
 use simurgh_system::Node;
 
 use super::clients::SwarmClient;
-use super::fleet::{Fleet, read_patiently};
-use super::{ending, sampler};
+use super::ending;
+use super::fleet::Fleet;
+use crate::audit::read_patiently;
 use crate::client::text;
 use crate::director::{Steps, direct};
 use crate::disk::DiskFaults;
 use crate::features::Feature;
 use crate::options::Crash;
 use crate::random::SeededRandom;
+use crate::steering::moments::{self, Ambush, Fault};
 use crate::timeline::CLIENTS;
 use crate::trouble::{self, TroubleKind};
 use crate::world::node::host_and_port;
@@ -53,12 +54,8 @@ impl Steps for SwarmSteps {
             }
             core::spawn(fleet.clone().keep_running(node.index));
         }
-        if world.nodes.len() > 1 && !fleet.plan().may_diverge() {
-            core::spawn(sampler::compare_nodes(fleet.clone()));
-        }
-        if fleet.plan().has(ConfigKey::MaxMemory) {
-            core::spawn(sampler::watch_evictions(fleet.clone()));
-        }
+        let random = world.random_from_now("ambush");
+        core::spawn(Self { fleet: fleet.clone(), random, working: Arc::new(()) }.meet_ambushes());
         let plan = fleet.plan();
         for (kind, count) in [("client", plan.clients), ("listener", plan.listeners)] {
             for index in 0..count {
@@ -76,6 +73,7 @@ impl Steps for SwarmSteps {
     }
 
     async fn take_step(&mut self, number: usize) {
+        self.random = self.fleet.world.random_from_now("steps");
         if self.fleet.world.options.adds(Feature::FailingDisk) && number + 1 == self.fleet.world.options.steps {
             self.fail_disk().await;
         }
@@ -99,6 +97,20 @@ impl Steps for SwarmSteps {
 }
 
 impl SwarmSteps {
+    /// Runs beside the steps. Only they change the topology, or let a disk fail.
+    async fn meet_ambushes(mut self) {
+        loop {
+            let Ambush { node, fault } = moments::next_ambush().await;
+            match fault {
+                Fault::Kill | Fault::Disk => self.fleet.crash(node, Crash::Kill),
+                Fault::Power => self.fleet.crash(node, Crash::Power),
+                Fault::Stop | Fault::Order => self.stop(node).await,
+                Fault::Pause | Fault::Cut => self.trouble(node).await,
+                Fault::Reset => self.fleet.world.reset_links(node),
+            }
+        }
+    }
+
     /// What a failing disk may lose is for the exact workloads to judge, so no promise counts from here on. The nodes must
     /// still agree with each other and with their files.
     async fn fail_disk(&mut self) {

@@ -6,9 +6,9 @@ use simurgh_kernel::core;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_system::NodeStatus;
 
-use super::contents::Contents;
-use super::fleet::{Fleet, files_of};
+use super::fleet::Fleet;
 use super::marks::{self, Mark, Statement};
+use crate::audit::{Contents, files_of};
 use crate::options::Crash;
 use crate::random::SeededRandom;
 use crate::tally;

@@ -11,7 +11,7 @@ use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
 /// Between them.
-pub const ACCOUNTS: [&str; 4] = ["account:a", "account:b", "account:c", "account:d"];
+pub const ACCOUNTS: [&str; 4] = ["{a}account:a", "{a}account:b", "{a}account:c", "{a}account:d"];
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, index: u64) {

@@ -10,7 +10,7 @@ use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::world::{Finding, SimWorld};
 
-const KEY: &[u8] = b"counter";
+const KEY: &[u8] = b"{a}counter";
 
 /// One increment that was sent.
 #[derive(Debug, Clone, Copy)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::tally;
@@ -25,8 +25,8 @@ pub async fn run(world: SimWorld, index: u64) {
     let mut client = world.client();
     let mut tasks = SeededRandom::of(world.options.seed, &format!("tasks of {name}"));
     while !world.is_stopping() {
-        // A restart takes a moment, for which the bounds of a group's outages do not allow.
-        if tasks.chance(16) && !world.options.has_groups() && client.connect().await.is_ok() {
+        // A restart takes a moment, for which the judges of several nodes do not allow.
+        if tasks.chance(16) && world.nodes.len() == 1 && client.connect().await.is_ok() {
             let restarted: Vec<_> = services::ALL.iter().filter(|service| service.policy == Policy::Restart).collect();
             let _ = client.call(&[b"DEBUG", b"PANIC-TASK", tasks.pick(&restarted).name.as_bytes()]).await;
         }
@@ -35,7 +35,7 @@ pub async fn run(world: SimWorld, index: u64) {
         }
         client.disconnect();
         time::sleep(Duration::from_millis(random.below(PAUSE_MS_MAX))).await;
-        think(&mut random).await;
+        pause(&world, &mut random).await;
     }
 }
 

@@ -7,7 +7,7 @@ use std::io;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use crate::client::{SimClient, number};
 use crate::random::SeededRandom;
 use crate::tally;
@@ -17,7 +17,7 @@ use crate::world::{Finding, SimWorld};
 const KEYS_MAX: usize = 24;
 
 /// The longest time to live, in milliseconds.
-pub const LIFE_MS_MAX: u64 = 10_000;
+const LIFE_MS_MAX: u64 = 10_000;
 
 /// A key whose write was acknowledged.
 struct Mortal {
@@ -45,7 +45,7 @@ struct Mortals {
 pub async fn run(world: SimWorld, index: u64) {
     let name = format!("expiry-{index}");
     let mut mortals = Mortals {
-        client: world.client(),
+        client: world.strict_client(),
         random: SeededRandom::of(world.options.seed, &name),
         next_number: 0,
         keys: VecDeque::new(),
@@ -56,7 +56,7 @@ pub async fn run(world: SimWorld, index: u64) {
         if let Err(error) = mortals.turn().await {
             mortals.world.connection_failed(&mortals.name, &error);
         }
-        think(&mut mortals.random).await;
+        pause(&mortals.world, &mut mortals.random).await;
     }
 }
 
@@ -78,7 +78,7 @@ impl Mortals {
 
     /// Writes a new key and reads its expiry time.
     async fn write(&mut self) -> io::Result<()> {
-        let key = format!("{}:{}", self.name, self.next_number);
+        let key = format!("{{a}}{}:{}", self.name, self.next_number);
         self.next_number += 1;
         let longest = *self.random.pick(&[20, 500, LIFE_MS_MAX]);
         let ttl_ms = i64::try_from(self.random.between(1, longest)).unwrap_or(1);
@@ -98,7 +98,7 @@ impl Mortals {
         for _ in requests {
             is_done &= !matches!(self.client.receive().await?, Value::Error(_));
         }
-        let (acknowledged_ns, acknowledged_ms) = (time::monotonic_ns(), self.world.server_clock().ms);
+        let (acknowledged_ns, acknowledged_ms) = (time::monotonic_ns(), self.world.server_clock().ahead_ms);
         let dies = self.client.call(&[b"PEXPIRETIME", words]).await?;
         let told = self.world.server_clock();
         self.world.trace.note(&self.name, format_args!("{key} dies at {dies:?}"));
@@ -145,7 +145,8 @@ impl Mortals {
             if after.ms < mortal.dies_ms {
                 tally::reach("an expired key was looked at after the clock stepped back");
             }
-            if is_there && self.world.must_survive(seen_ns, seen_ns) {
+            // A paused primary hides the key without deleting it, and the clock of its successor may be behind.
+            if is_there && self.world.nodes.len() == 1 && self.world.must_survive(seen_ns, seen_ns) {
                 self.broken(format_args!("{key} is there at {before:?} again, but was seen dead before"));
             }
         }
@@ -160,6 +161,9 @@ impl Mortals {
     }
 
     fn broken(&self, what: std::fmt::Arguments<'_>) {
-        self.world.find(Finding::Broken, what.to_string());
+        // MIGRATE sends the time that a key has left, as in Redis. So the moment of its expiry moves.
+        if !self.world.has_open_slot_since(0) {
+            self.world.find(Finding::Broken, what.to_string());
+        }
     }
 }

@@ -7,14 +7,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
 use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::judge::consumer_group::{ConsumerHistory, FinalStream, GroupDelivery};
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
-const STREAM: &[u8] = b"work";
+const STREAM: &[u8] = b"{b}work";
 const GROUP: &[u8] = b"crew";
 
 /// Records the operations of all clients.
@@ -38,32 +37,20 @@ fn text(value: &Value) -> Option<String> {
 
 /// Adds until the world stops.
 pub async fn add(world: SimWorld, book: GroupRecorder, index: u64) {
-    let name = format!("adder-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
-    while !world.is_stopping() {
-        let done = if client.is_connected() {
-            client.call(&[b"XADD", STREAM, b"*", b"by", name.as_bytes()]).await.map(|reply| {
-                world.trace.note(&name, format_args!("{reply:?}"));
-                book.lock().sent += 1;
-                if let Some(id) = text(&reply) {
-                    book.lock().added.push((id, time::monotonic_ns()));
-                }
-            })
-        } else {
-            client.connect().await
-        };
-        if let Err(error) = done {
-            book.lock().sent += 1;
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
+    let mut worker = Worker::new(&world, format!("adder-{index}"), world.strict_client());
+    while worker.begin_turn().await {
+        book.lock().sent += 1;
+        let done = worker.client.call(&[b"XADD", STREAM, b"*", b"by", worker.name.as_bytes()]).await.map(|reply| {
+            world.trace.note(&worker.name, format_args!("{reply:?}"));
+            book.lock().added.extend(text(&reply).map(|id| (id, time::monotonic_ns())));
+        });
+        worker.end_turn(done).await;
     }
 }
 
 /// Reads and acknowledges until the world stops.
 pub async fn work(world: SimWorld, book: GroupRecorder, index: u64) {
-    let mut worker = Worker::new(&world, format!("worker-{index}"), world.client());
+    let mut worker = Worker::new(&world, format!("worker-{index}"), world.strict_client());
     while !world.is_stopping() {
         let done = if worker.client.is_connected() {
             read(&world, &book, &worker.name, &mut worker.client, &mut worker.random).await

@@ -8,7 +8,7 @@ use std::io;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use crate::client::{SimClient, number};
 use crate::judge::model::{self, ALL, COUNT, ModelChange, ModelKeys, SentChange, WriteFate};
 use crate::random::SeededRandom;
@@ -19,7 +19,7 @@ use crate::world::{Finding, SimWorld};
 const PIPELINE_MAX: u64 = 6;
 
 /// The longest time that a field lives, in milliseconds.
-pub const FIELD_LIFE_MS_MAX: u64 = 5000;
+const FIELD_LIFE_MS_MAX: u64 = 5000;
 
 const KEYS: [&str; 6] = ["list", "hash", "set", "zset", "string", "stream"];
 const NAMES: [&str; 4] = ["a", "b", "c", "d"];
@@ -42,7 +42,7 @@ struct Kinds {
 pub async fn run(world: SimWorld, index: u64) {
     let name = format!("kinds-{index}");
     let mut kinds = Kinds {
-        client: world.private_client(index),
+        client: world.strict_client_in(world.options.database + index),
         random: SeededRandom::of(world.options.seed, &name),
         next_number: 1,
         generation: 0,
@@ -53,7 +53,7 @@ pub async fn run(world: SimWorld, index: u64) {
     };
     while !kinds.world.is_stopping() {
         kinds.turn().await;
-        think(&mut kinds.random).await;
+        pause(&kinds.world, &mut kinds.random).await;
     }
     while kinds.world.findings().is_empty() {
         match kinds.look().await {
@@ -73,7 +73,7 @@ impl Kinds {
     }
 
     fn keys(&self) -> [String; 6] {
-        KEYS.map(|key| format!("{}:{}:{key}", self.name, self.generation))
+        KEYS.map(|key| format!("{{b}}{}:{}:{key}", self.name, self.generation))
     }
 
     fn draw(&mut self) -> ModelChange {
@@ -81,8 +81,7 @@ impl Kinds {
         self.next_number += 1;
         let name = *self.random.pick(&NAMES);
         // The toy has lists and hashes, and no more.
-        let is_node = self.world.options.scenario.is_node();
-        match self.random.below(if is_node { 21 } else { 8 }) {
+        match self.random.below(21) {
             0 => ModelChange::Append(number),
             1 => ModelChange::Prepend(number),
             2 => ModelChange::TakeFirst,
@@ -187,7 +186,7 @@ impl Kinds {
 
     /// The steps, with unanswered ones treated as refused if the disk can refuse writes. Any subset of those may have run.
     fn refusable(&self) -> Cow<'_, [SentChange]> {
-        if !self.world.options.faults.may_hold_up() {
+        if !self.world.options.may_refuse_writes() {
             return Cow::Borrowed(&self.steps);
         }
         let refuse = |step: &SentChange| SentChange {
@@ -204,7 +203,8 @@ impl Kinds {
         };
         let least = self.steps.iter().rposition(is_promised).map_or(0, |last| last + 1);
         // A clock that steps back shows fields again that were past their time.
-        let gone_ms = if self.world.options.trouble.kinds.contains(&TroubleKind::Step) { i64::MIN } else { from_ms };
+        let may_go_back = self.world.nodes.len() > 1 || self.world.options.trouble.kinds.contains(&TroubleKind::Step);
+        let gone_ms = if may_go_back { i64::MIN } else { from_ms };
         let is_found = |state: &ModelKeys| state.is(found, from_ms, to_ms);
         let judged = model::judge(&self.before, &self.refusable(), least, gone_ms, is_found);
         let Some(held) = judged else {

@@ -6,7 +6,7 @@ use std::io;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use crate::client::{SimClient, number};
 use crate::judge::model::WriteFate;
 use crate::random::SeededRandom;
@@ -43,7 +43,7 @@ struct LedgerClient {
 pub async fn run(world: SimWorld, index: u64) {
     let name = format!("ledger-{index}");
     let mut ledger = LedgerClient {
-        client: world.private_client(index),
+        client: world.strict_client_in(world.options.database + index),
         random: SeededRandom::of(world.options.seed, &name),
         next_number: 1,
         generation: 0,
@@ -54,7 +54,7 @@ pub async fn run(world: SimWorld, index: u64) {
     };
     while !ledger.world.is_stopping() {
         ledger.turn().await;
-        think(&mut ledger.random).await;
+        pause(&ledger.world, &mut ledger.random).await;
     }
     ledger.last_look().await;
 }
@@ -78,7 +78,7 @@ impl LedgerClient {
     }
 
     fn key(&self, key: usize) -> String {
-        format!("{}:{}:{key}", self.name, self.generation)
+        format!("{{a}}{}:{}:{key}", self.name, self.generation)
     }
 
     async fn write(&mut self) -> io::Result<()> {
@@ -166,7 +166,7 @@ impl LedgerClient {
                 return true;
             }
             // An unanswered write may have been refused while a later one succeeded.
-            let may_be_refused = sent.fate == WriteFate::Unknown && self.world.options.faults.may_hold_up();
+            let may_be_refused = sent.fate == WriteFate::Unknown && self.world.options.may_refuse_writes();
             if sent.fate != WriteFate::Refused && !may_be_refused {
                 return false;
             }

@@ -10,10 +10,10 @@ use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
-const LIST: &[u8] = b"mirror:list";
-const HASH: &[u8] = b"mirror:hash";
-const SET: &[u8] = b"mirror:set";
-const SORTED_SET: &[u8] = b"mirror:zset";
+const LIST: &[u8] = b"{b}mirror:list";
+const HASH: &[u8] = b"{b}mirror:hash";
+const SET: &[u8] = b"{b}mirror:set";
+const SORTED_SET: &[u8] = b"{b}mirror:zset";
 
 /// Few, so that the keys themselves come and go.
 const ELEMENTS: u64 = 6;

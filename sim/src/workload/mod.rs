@@ -22,14 +22,18 @@
 //! | [`search`] | queries of hashes and JSON documents that transactions change | each answer equals a scan at one moment |
 //! | [`series`] | samples of time series with rules | each destination equals the aggregation of its source; no sample is lost |
 //! | [`stock`] | changes of keys of every type and form | each is found as it was, wherever it has been copied to |
+//! | `commands` | any data command | what the audits find |
 //! | [`echo`] | pipelines of every size, on short-lived connections | as many replies as requests, in order, each to its own client |
 //! | [`doomed`] | connections whose task panics | they end, and nothing behind the panic happens |
 //! | [`slow`] | replies of megabytes to a slow reader | all of it, and the server holds no more than its limit |
+//!
+//! In cluster mode the hash tags `{a}` and `{b}` put the keys of a workload into a slot that moves. Elsewhere they mean nothing.
 //!
 //! To add one: a file here, a row in [`ALL`], and its history in [`Histories`] if it is judged in the end.
 
 pub mod append;
 pub mod bank;
+mod commands;
 pub mod counter;
 pub mod detours;
 pub mod doomed;
@@ -60,8 +64,9 @@ use std::time::Duration;
 
 use simurgh_kernel::time;
 
+use crate::options::{Course, TimelineOptions};
 use crate::random::SeededRandom;
-use crate::workload::pubsub::Topic;
+use crate::workload::pubsub::Topic::{Events, News};
 use crate::world::SimWorld;
 
 /// The histories that are checked across clients.
@@ -98,256 +103,127 @@ pub struct Histories {
 /// A client's whole life.
 pub type ClientFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
+/// What the judge of a workload relies on. The workload runs in every timeline in which that holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Need {
+    /// No other client erases its keys, and no directive refuses its requests.
+    Keys,
+    /// That, and the promises of the nodes stay the same.
+    Promises,
+    /// A key with an expiry is not evicted.
+    Expiries,
+    /// One primary has all slots.
+    OnePrimary,
+    /// A request may use any keys, named or not.
+    NoSlots,
+    /// It judges times or files that only a single node makes certain.
+    OneNode,
+}
+
+impl Need {
+    fn holds(self, options: &TimelineOptions) -> bool {
+        match self {
+            Self::Keys => !matches!(options.course, Course::Swarm | Course::Mishaps),
+            Self::Promises => Self::Keys.holds(options) && options.course != Course::Operator,
+            Self::Expiries => !options.may_evict(),
+            Self::OnePrimary => options.groups == 1,
+            Self::NoSlots => !options.has_cluster_mode(),
+            Self::OneNode => options.nodes == 1,
+        }
+    }
+}
+
 /// A workload.
 pub struct Workload {
     /// The name on the command line.
     pub name: &'static str,
-    /// Workloads of one group are there together or not at all: they draw from the same generator.
-    pub group: &'static str,
-    /// How many clients it has in a timeline.
-    pub draw: fn(&mut SeededRandom) -> u64,
-    /// The toy server can serve it.
-    pub is_for_toy: bool,
+    /// Workloads of one family draw the same place of their `counts`, so they come together.
+    family: &'static str,
+    /// The numbers of clients that a timeline draws from.
+    pub counts: &'static [u64],
+    needs: &'static [Need],
     /// Runs client number so and so.
     pub run: fn(SimWorld, &Histories, u64) -> ClientFuture,
 }
 
-/// Every workload.
-pub const ALL: &[Workload] = &[
-    Workload {
-        name: "ledger",
-        group: "ledger",
-        draw: |random| random.between(0, 3),
-        is_for_toy: true,
-        run: |world, _, index| Box::pin(ledger::run(world, index)),
-    },
-    Workload {
-        name: "register",
-        group: "register",
-        draw: |random| *random.pick(&[0, 2, 4]),
-        is_for_toy: true,
-        run: |world, histories, index| Box::pin(register::run(world, histories.registers.clone(), index)),
-    },
-    Workload {
-        name: "counter",
-        group: "counter",
-        draw: |random| random.between(0, 3),
-        is_for_toy: true,
-        run: |world, histories, index| Box::pin(counter::run(world, histories.increments.clone(), index)),
-    },
-    Workload {
-        name: "swap",
-        group: "swap",
-        draw: |random| *random.pick(&[0, 0, 2, 4]),
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(swap::run(world, histories.swaps.clone(), index)),
-    },
-    Workload {
-        name: "bank",
-        group: "bank",
-        draw: |random| random.between(0, 3),
-        is_for_toy: true,
-        run: |world, _, index| Box::pin(bank::run(world, index)),
-    },
-    Workload {
-        name: "teller",
-        group: "scripts",
-        draw: |random| *random.pick(&[0, 0, 1, 2, 3]),
-        is_for_toy: false,
-        run: |world, _, index| Box::pin(scripts::run(world, index)),
-    },
-    Workload {
-        name: "expiry",
-        group: "expiry",
-        draw: |random| random.between(0, 2),
-        is_for_toy: false,
-        run: |world, _, index| Box::pin(expiry::run(world, index)),
-    },
-    Workload {
-        name: "producer",
-        group: "queue",
-        draw: |random| if random.chance(3) { 0 } else { random.between(1, 2) },
-        is_for_toy: true,
-        run: |world, histories, index| Box::pin(queue::produce(world, histories.queues.clone(), index)),
-    },
-    Workload {
-        name: "consumer",
-        group: "queue",
-        draw: |random| if random.chance(3) { 0 } else { random.between(2, 5) },
-        is_for_toy: true,
-        run: |world, histories, index| Box::pin(queue::consume(world, histories.queues.clone(), index)),
-    },
-    Workload {
-        name: "kinds",
-        group: "kinds",
-        draw: |random| random.between(0, 2),
-        is_for_toy: true,
-        run: |world, _, index| Box::pin(kinds::run(world, index)),
-    },
-    Workload {
-        name: "append",
-        group: "append",
-        draw: |random| *random.pick(&[0, 0, 2, 4]),
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(append::run(world, histories.appends.clone(), index)),
-    },
-    Workload {
-        name: "mirror",
-        group: "mirror",
-        draw: |random| *random.pick(&[0, 0, 2, 3]),
-        is_for_toy: false,
-        run: |world, _, index| Box::pin(mirror::run(world, index)),
-    },
-    Workload {
-        name: "rewriter",
-        group: "rewriter",
-        draw: |random| *random.pick(&[0, 1, 1, 2]),
-        is_for_toy: false,
-        run: |world, _, index| Box::pin(rewriter::run(world, index)),
-    },
-    Workload {
-        name: "publisher",
-        group: "pubsub",
-        draw: |random| if random.chance(3) { random.between(1, 2) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(pubsub::publish(world, histories.voices.clone(), Topic::News, index)),
-    },
-    Workload {
-        name: "subscriber",
-        group: "pubsub",
-        draw: |random| if random.chance(3) { random.between(1, 3) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(pubsub::listen(world, histories.voices.clone(), Topic::News, index)),
-    },
-    Workload {
-        name: "event-source",
-        group: "events",
-        draw: |random| if random.chance(4) { random.between(1, 2) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(pubsub::publish(world, histories.events.clone(), Topic::Events, index)),
-    },
-    Workload {
-        name: "event-listener",
-        group: "events",
-        draw: |random| if random.chance(4) { random.between(1, 2) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(pubsub::listen(world, histories.events.clone(), Topic::Events, index)),
-    },
-    Workload {
-        name: "adder",
-        group: "groups",
-        draw: |random| if random.chance(3) { random.between(1, 2) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(groups::add(world, histories.crew.clone(), index)),
-    },
-    Workload {
-        name: "worker",
-        group: "groups",
-        draw: |random| if random.chance(3) { random.between(1, 3) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(groups::work(world, histories.crew.clone(), index)),
-    },
-    Workload {
-        name: "tracked",
-        group: "tracking",
-        draw: |random| if random.chance(3) { random.between(1, 2) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(tracking::write(world, histories.written.clone(), index)),
-    },
-    Workload {
-        name: "tracker",
-        group: "tracking",
-        draw: |random| if random.chance(3) { random.between(1, 3) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(tracking::read(world, histories.written.clone(), index)),
-    },
-    Workload {
-        name: "author",
-        group: "witness",
-        draw: |random| if random.chance(2) { random.between(2, 3) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(witness::write(world, histories.latest.clone(), index)),
-    },
-    Workload {
-        name: "witness",
-        group: "witness",
-        draw: |random| if random.chance(2) { random.between(2, 3) } else { 0 },
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(witness::watch(world, histories.latest.clone(), index)),
-    },
-    Workload {
-        name: "echo",
-        group: "echo",
-        draw: |random| *random.pick(&[0, 1, 4]),
-        is_for_toy: false,
-        run: |world, _, index| Box::pin(echo::run(world, index)),
-    },
-    Workload {
-        name: "doomed",
-        group: "doomed",
-        draw: |random| u64::from(random.chance(4)),
-        is_for_toy: false,
-        run: |world, _, index| Box::pin(doomed::run(world, index)),
-    },
-    Workload {
-        name: "slow",
-        group: "slow",
-        draw: |random| u64::from(random.chance(6)),
-        is_for_toy: false,
-        run: |world, _, index| Box::pin(slow::run(world, index)),
-    },
-    Workload {
-        name: "detours",
-        group: "detours",
-        // Only the mixed scenario adds it.
-        draw: |_| 0,
-        is_for_toy: false,
-        run: |world, _, index| Box::pin(detours::run(world, index)),
-    },
-    Workload {
-        name: "shelver",
-        group: "search",
-        // `options/search.rs` draws these two for all courses.
-        draw: |_| 0,
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(search::shelve(world, histories.searches.clone(), index)),
-    },
-    Workload {
-        name: "searcher",
-        group: "search",
-        draw: |_| 0,
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(search::search(world, histories.searches.clone(), index)),
-    },
-    Workload {
-        name: "meter",
-        group: "series",
-        // `options/search.rs` draws these two as well.
-        draw: |_| 0,
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(series::measure(world, histories.series.clone(), index)),
-    },
-    Workload {
-        name: "inspector",
-        group: "series",
-        draw: |_| 0,
-        is_for_toy: false,
-        run: |world, histories, index| Box::pin(series::inspect(world, histories.series.clone(), index)),
-    },
-    Workload {
-        name: "stock",
-        group: "stock",
-        // `options/course.rs` gives it to every course that can take it.
-        draw: |_| 0,
-        is_for_toy: false,
-        run: |world, histories, _| Box::pin(stock::run(world, histories.stock.clone())),
-    },
-];
+/// Declares [`ALL`]. Each row has a name, a family, counts, needs, and the client's future.
+macro_rules! workloads {
+    (|$world:ident, $book:ident, $index:ident| $($name:literal, $family:literal, $counts:expr, [$($need:ident),*] => $run:expr;)*) => {
+        /// Every workload.
+        #[allow(unused_variables, reason = "not every client has a history or a number")]
+        pub const ALL: &[Workload] = &[$(Workload {
+            name: $name,
+            family: $family,
+            counts: &$counts,
+            needs: &[$(Need::$need),*],
+            run: |$world, $book, $index| Box::pin($run),
+        },)*];
+    };
+}
 
-/// How many clients of each workload a timeline has.
-pub fn draw(seed: u64, is_node: bool) -> BTreeMap<&'static str, u64> {
-    let fitting = ALL.iter().filter(|workload| is_node || workload.is_for_toy);
-    fitting.map(|workload| (workload.name, (workload.draw)(&mut SeededRandom::of(seed, workload.group)))).collect()
+workloads! {
+    |world, book, index|
+    "stock", "stock", [1], [] => stock::run(world, book.stock.clone());
+    "commands", "commands", [1], [Promises] => commands::run(world);
+    "register", "register", [0, 2, 4], [Promises, OnePrimary] => register::run(world, book.registers.clone(), index);
+    "append", "append", [0, 0, 2, 4], [Promises] => append::run(world, book.appends.clone(), index);
+    "ledger", "ledger", [0, 1, 2, 3], [Promises] => ledger::run(world, index);
+    "counter", "counter", [0, 1, 2, 3], [Promises] => counter::run(world, book.increments.clone(), index);
+    "swap", "swap", [0, 0, 2, 4], [Promises] => swap::run(world, book.swaps.clone(), index);
+    "bank", "bank", [0, 1, 2, 3], [Keys] => bank::run(world, index);
+    "teller", "teller", [0, 0, 1, 2, 3], [Promises, NoSlots] => scripts::run(world, index);
+    "expiry", "expiry", [0, 1, 3], [Promises, Expiries] => expiry::run(world, index);
+    "producer", "queue", [0, 1, 2, 2], [Promises] => queue::produce(world, book.queues.clone(), index);
+    "consumer", "queue", [0, 4, 2, 5], [Promises] => queue::consume(world, book.queues.clone(), index);
+    "kinds", "kinds", [0, 1, 3], [Promises] => kinds::run(world, index);
+    "mirror", "mirror", [0, 0, 2, 3], [Promises] => mirror::run(world, index);
+    "rewriter", "rewriter", [0, 1, 1, 2], [Promises] => rewriter::run(world, index);
+    "publisher", "news", [0, 0, 0, 1, 2], [Promises] => pubsub::publish(world, book.voices.clone(), News, index);
+    "subscriber", "news", [0, 0, 0, 3, 1], [Promises] => pubsub::listen(world, book.voices.clone(), News, index);
+    "event-source", "events", [0, 0, 0, 2], [Promises, OnePrimary] =>
+        pubsub::publish(world, book.events.clone(), Events, index);
+    "event-listener", "events", [0, 0, 0, 2], [Promises, OnePrimary] =>
+        pubsub::listen(world, book.events.clone(), Events, index);
+    "adder", "groups", [0, 0, 0, 1, 2], [Promises] => groups::add(world, book.crew.clone(), index);
+    "worker", "groups", [0, 0, 0, 3, 2], [Promises] => groups::work(world, book.crew.clone(), index);
+    "tracked", "tracking", [0, 0, 0, 1, 2], [Promises] => tracking::write(world, book.written.clone(), index);
+    "tracker", "tracking", [0, 0, 0, 3, 1], [Promises] => tracking::read(world, book.written.clone(), index);
+    "author", "witness", [0, 0, 2, 3], [Promises, NoSlots] => witness::write(world, book.latest.clone(), index);
+    "witness", "witness", [0, 0, 3, 2], [Promises, NoSlots] => witness::watch(world, book.latest.clone(), index);
+    "echo", "echo", [0, 1, 4], [Promises, NoSlots] => echo::run(world, index);
+    "doomed", "doomed", [0, 0, 0, 1], [Promises, NoSlots] => doomed::run(world, index);
+    "slow", "slow", [0, 0, 0, 0, 0, 1], [Promises, OneNode] => slow::run(world, index);
+    "detours", "detours", [0, 1], [Promises, OneNode] => detours::run(world, index);
+    "shelver", "search", [0, 0, 0, 0, 1, 2], [Promises] => search::shelve(world, book.searches.clone(), index);
+    "searcher", "search", [0, 0, 0, 0, 3, 3], [Promises] => search::search(world, book.searches.clone(), index);
+    "meter", "series", [0, 0, 0, 1], [Promises] => series::measure(world, book.series.clone(), index);
+    "inspector", "series", [0, 0, 0, 1], [Promises] => series::inspect(world, book.series.clone(), index);
+}
+
+/// The first rows are never thinned out.
+const BASIC: usize = 4;
+
+/// How many clients of each workload a timeline has. A request to several nodes costs more, so those get fewer workloads.
+pub fn draw(options: &TimelineOptions) -> BTreeMap<&'static str, u64> {
+    let count_of = |(row, workload): (usize, &Workload)| {
+        let mut random = SeededRandom::of(options.seed, workload.family);
+        let count = *random.pick(workload.counts);
+        let is_kept = options.nodes == 1 || row < BASIC || random.chance(3);
+        (workload.name, if is_kept { count } else { 0 }.min(if options.nodes > 1 { 3 } else { u64::MAX }))
+    };
+    ALL.iter().enumerate().map(count_of).collect()
+}
+
+/// Removes the workloads whose needs the timeline does not meet.
+pub fn fit(options: &mut TimelineOptions) {
+    for workload in ALL {
+        if !workload.needs.iter().all(|need| need.holds(options)) {
+            options.clients.remove(workload.name);
+        } else if ["shelver", "meter"].contains(&workload.name) && options.has_workload(workload.name) {
+            // In cluster mode each of the slots that move has a client of its own.
+            options.clients.extend(options.has_cluster_mode().then_some((workload.name, 3)));
+        }
+    }
 }
 
 /// Lets some virtual time pass, so that clients meet in ever other ways.
@@ -356,4 +232,10 @@ pub async fn think(random: &mut SeededRandom) {
     if us_max > 0 {
         time::sleep(Duration::from_micros(random.below(us_max))).await;
     }
+}
+
+/// Thinks between two turns of a client, and waits while the workloads rest.
+async fn pause(world: &SimWorld, random: &mut SeededRandom) {
+    think(random).await;
+    world.rest().await;
 }

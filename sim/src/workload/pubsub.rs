@@ -9,11 +9,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use super::worker::Worker;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
+
+const NODES_MAX: u64 = 10;
+const PUBLISHERS_MAX: u64 = 10;
 
 /// The source of the messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,8 +97,13 @@ impl Voices {
 /// Publishes until the world stops.
 pub async fn publish(world: SimWorld, voices: Voices, topic: Topic, index: u64) {
     let mut worker = Worker::new(&world, format!("publisher-{topic:?}-{index}"), world.client_in(0));
+    let mut voice = index;
     while worker.begin_turn().await {
-        let done = say(&world, &voices, topic, index, &worker.name, &mut worker.client, &mut worker.random).await;
+        // Messages to different nodes have no order, so each node hears another voice.
+        let at_node = voice * NODES_MAX + worker.client.node() as u64;
+        let done = say(&world, &voices, topic, at_node, &worker.name, &mut worker.client, &mut worker.random).await;
+        // A cut may hold the rest of a pipeline back for longer than a new connection takes.
+        voice += if done.is_err() && world.nodes.len() > 1 { PUBLISHERS_MAX } else { 0 };
         worker.end_turn(done).await;
     }
 }
@@ -169,7 +177,7 @@ async fn hear(
         if world.is_stopping() {
             break;
         }
-        think(random).await;
+        pause(world, random).await;
         // The PONG arrives after all earlier messages.
         client.send(&[&[b"PING"]]).await?;
         loop {
@@ -179,7 +187,10 @@ async fn hear(
                 Some(SubscriberEvent::Pong) => break,
                 Some(SubscriberEvent::Confirmation | SubscriberEvent::OfOthers) => {}
                 Some(SubscriberEvent::Message(publisher, number)) => {
-                    if let Some(wrong) = voices.hear(publisher, heard.insert(publisher, number), number) {
+                    // Messages from another node are lost while the link to it is down.
+                    let is_local = publisher % NODES_MAX == client.node() as u64;
+                    let before = heard.insert(publisher, number).filter(|before| is_local || *before >= number);
+                    if let Some(wrong) = voices.hear(publisher, before, number) {
                         world.find(Finding::Broken, format!("{name} hears {publisher}:{number}, {wrong}"));
                     }
                 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use crate::client::{SimClient, number};
 use crate::judge::queue::{FinalQueues, PopOutcome, QueueHistory, QueuePop, QueuePush};
 use crate::random::SeededRandom;
@@ -19,16 +19,16 @@ use crate::world::{Finding, SimWorld};
 
 /// Clients wait for the first queue alone, so arrival order can be checked there. The queues are in different shards if
 /// possible.
-const QUEUES: [&str; 4] = ["queue:0", "queue:1", "queue:2", "queue:ranked"];
+const QUEUES: [&str; 4] = ["{a}queue:0", "{a}queue:1", "{a}queue:2", "{a}queue:ranked"];
 
-/// Which of them is a sorted set. The toy has none.
+/// Which of them is a sorted set.
 const RANKED: usize = 3;
 
 /// Where the items of each queue are moved.
-const MOVED: [&str; RANKED] = ["moved:0", "moved:1", "moved:2"];
+const MOVED: [&str; RANKED] = ["{a}moved:0", "{a}moved:1", "{a}moved:2"];
 
 /// Where producers keep book of their pushes.
-const BOOK: &str = "pushed";
+const BOOK: &str = "{a}pushed";
 
 /// Records the operations of all clients.
 #[derive(Debug, Clone, Default)]
@@ -53,7 +53,7 @@ impl QueueRecorder {
 pub async fn produce(world: SimWorld, book: QueueRecorder, index: u64) {
     let name = format!("producer-{index}");
     let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
+    let mut client = world.strict_client();
     let mut next_item = index * 1_000_000 + 1;
     // Some timelines have long pauses, so that a later push cannot hide a forgotten waiter.
     let pause_ms_max = *SeededRandom::of(world.options.seed, "pace of producers").pick(&[0, 0, 500, 2500]);
@@ -66,7 +66,7 @@ pub async fn produce(world: SimWorld, book: QueueRecorder, index: u64) {
         if let Err(error) = done {
             world.connection_failed(&name, &error);
         }
-        think(&mut random).await;
+        pause(&world, &mut random).await;
         // Seldom enough that consumers wait.
         if pause_ms_max > 0 {
             time::sleep(Duration::from_millis(random.below(pause_ms_max))).await;
@@ -84,7 +84,7 @@ async fn push(
     random: &mut SeededRandom,
     next_item: &mut u64,
 ) -> io::Result<()> {
-    let queue = random.index(if world.options.scenario.is_node() { QUEUES.len() } else { RANKED });
+    let queue = random.index(QUEUES.len());
     let (count, is_booked) = (random.between(1, 3), !random.chance(3));
     let first = if queue == RANKED {
         1_000_000_000 + book.last_ranked.fetch_add(count, Ordering::Relaxed)
@@ -151,7 +151,7 @@ pub async fn consume(world: SimWorld, book: QueueRecorder, index: u64) {
     let mut random = SeededRandom::of(world.options.seed, &name);
     // Some take from the first queue alone, some mostly from the others.
     let favours_first = random.chance(2);
-    let client = world.client();
+    let client = world.strict_client();
     let mut consumer = QueueConsumer { world, book, name, client, random };
     while !consumer.world.is_stopping() {
         let done = if consumer.client.is_connected() {
@@ -162,7 +162,7 @@ pub async fn consume(world: SimWorld, book: QueueRecorder, index: u64) {
         if let Err(error) = done {
             consumer.world.connection_failed(&consumer.name, &error);
         }
-        think(&mut consumer.random).await;
+        pause(&consumer.world, &mut consumer.random).await;
     }
 }
 
@@ -170,8 +170,7 @@ impl QueueConsumer {
     async fn take(&mut self, favours_first: bool) -> io::Result<()> {
         let only_first = if favours_first { !self.random.chance(4) } else { self.random.chance(4) };
         let timeout_ms = *self.random.pick(&[20, 1000, 2500]);
-        let is_node = self.world.options.scenario.is_node();
-        let (queues, is_move) = match (only_first, self.random.index(if is_node { 4 } else { 3 })) {
+        let (queues, is_move) = match (only_first, self.random.index(4)) {
             (true, _) => (vec![0], false),
             (false, 0) => (vec![1, 2], false),
             (false, 1) => (vec![2, 1], false),

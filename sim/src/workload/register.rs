@@ -60,8 +60,7 @@ pub async fn run(world: SimWorld, history: RegisterHistory, index: u64) {
     let mut worker = Worker::new(&world, format!("register-{index}"), world.client());
     let mut next_value = i64::try_from(index).unwrap_or(0) * 1_000_000 + 1;
     while worker.begin_turn().await {
-        let is_node = world.options.scenario.is_node();
-        let kind = match worker.random.below(if is_node { 25 } else { 20 }) {
+        let kind = match worker.random.below(25) {
             0..10 => RegisterAccess::Write(next_value),
             10..20 => RegisterAccess::Read(None),
             20..22 => RegisterAccess::Swap(next_value, None),

@@ -4,7 +4,7 @@ use std::io;
 
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
@@ -56,7 +56,7 @@ pub async fn run(world: SimWorld, index: u64) {
             world.connection_failed(&name, &error);
         }
         for _ in 0..random.below(8) {
-            think(&mut random).await;
+            pause(&world, &mut random).await;
         }
     }
 }
@@ -67,7 +67,8 @@ async fn unpack(client: &mut SimClient) -> io::Result<()> {
 }
 
 async fn ask(world: &SimWorld, name: &str, client: &mut SimClient, random: &mut SeededRandom) -> io::Result<()> {
-    let request = *random.pick(&REQUESTS);
+    // The judges of a group read the place of a base from its preamble.
+    let request = *random.pick(&REQUESTS[..if world.options.has_groups() { 8 } else { 10 }]);
     let reply = client.call(request).await?;
     world.trace.note(name, format_args!("{} {reply:?}", request[0].escape_ascii()));
     match reply {

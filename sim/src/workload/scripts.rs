@@ -11,7 +11,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::bank::ACCOUNTS;
-use super::think;
+use super::pause;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::tally;
@@ -56,7 +56,7 @@ struct Teller {
 pub async fn run(world: SimWorld, index: u64) {
     let name = format!("teller-{index}");
     let mut teller = Teller {
-        client: world.client(),
+        client: world.strict_client(),
         random: SeededRandom::of(world.options.seed, &name),
         digest: None,
         generation: 0,
@@ -69,7 +69,7 @@ pub async fn run(world: SimWorld, index: u64) {
         if let Err(error) = teller.turn().await {
             teller.world.connection_failed(&teller.name, &error);
         }
-        think(&mut teller.random).await;
+        pause(&teller.world, &mut teller.random).await;
     }
 }
 

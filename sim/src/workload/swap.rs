@@ -13,7 +13,7 @@ use crate::random::SeededRandom;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
 
-const KEY: &[u8] = b"swapped";
+const KEY: &[u8] = b"{b}swapped";
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, history: CounterHistory, index: u64) {

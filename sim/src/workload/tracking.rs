@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::random::SeededRandom;
@@ -17,34 +17,28 @@ use crate::world::{Finding, SimWorld};
 /// How many keys each writer has.
 const KEYS: u64 = 3;
 
-/// Each key's last acknowledged value and its send time.
+/// Each key's last acknowledged value, with its send time and its node.
 #[derive(Debug, Clone, Default)]
-pub struct LastWrites(Arc<Mutex<BTreeMap<String, (i64, u64)>>>);
+pub struct LastWrites(Arc<Mutex<BTreeMap<String, (i64, u64, usize)>>>);
 
 impl LastWrites {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (i64, u64)>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (i64, u64, usize)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 fn key(writer: u64, key: u64) -> String {
-    format!("tracked:{writer}:{key}")
+    format!("{{a}}tracked:{writer}:{key}")
 }
 
 /// Writes rising numbers to keys of its own until the world stops.
 pub async fn write(world: SimWorld, written: LastWrites, index: u64) {
-    let mut worker = Worker::new(&world, format!("written-{index}"), world.client());
-    let mut next = 1;
+    let mut worker = Worker::new(&world, format!("written-{index}"), world.strict_client());
     while worker.begin_turn().await {
-        let key = key(index, worker.random.below(KEYS));
-        let text = next.to_string();
-        next += 1;
-        let sent_ns = time::monotonic_ns();
-        world.trace.note(&worker.name, format_args!("{key} = {text}"));
-        let done = worker.client.call(&[b"SET", key.as_bytes(), text.as_bytes()]).await.map(|reply| {
-            if matches!(reply, Value::Simple(_)) {
-                written.lock().insert(key, (next - 1, sent_ns));
-            }
+        let (key, sent_ns) = (key(index, worker.random.below(KEYS)), time::monotonic_ns());
+        let done = worker.client.call(&[b"INCR", key.as_bytes()]).await.map(|reply| {
+            world.trace.note(&worker.name, format_args!("{key} = {reply:?}"));
+            written.lock().extend(number(&reply).map(|value| (key, (value, sent_ns, worker.client.node()))));
         });
         worker.end_turn(done).await;
     }
@@ -55,7 +49,7 @@ pub async fn read(world: SimWorld, written: LastWrites, index: u64) {
     let name = format!("tracking-{index}");
     let mut reader = CachingReader {
         random: SeededRandom::of(world.options.seed, &name),
-        client: world.client(),
+        client: world.strict_client(),
         kept: BTreeMap::new(),
         world,
         written,
@@ -66,7 +60,7 @@ pub async fn read(world: SimWorld, written: LastWrites, index: u64) {
             reader.world.connection_failed(&reader.name, &error);
         }
         reader.client.disconnect();
-        think(&mut reader.random).await;
+        pause(&reader.world, &mut reader.random).await;
     }
 }
 
@@ -98,7 +92,7 @@ impl CachingReader {
             } else {
                 self.look().await?;
             }
-            think(&mut self.random).await;
+            pause(&self.world, &mut self.random).await;
         }
         Ok(())
     }
@@ -118,11 +112,14 @@ impl CachingReader {
     async fn check(&mut self) -> io::Result<()> {
         let before = self.written.lock().clone();
         self.call(&[b"PING"]).await?;
-        // A crash may have lost earlier writes.
-        let crashed_ns = self.world.crashes().last().map_or(0, |crash| crash.ns);
+        // A crash or a promotion may have lost earlier writes. A former primary may not have heard of a later one.
+        let lost_ns = self.world.crashes().iter().map(|crash| crash.ns).chain(self.world.losses_ns()).max();
         for (key, value) in &self.kept {
-            let newer = before.get(key).filter(|(newer, sent_ns)| newer > value && *sent_ns > crashed_ns);
-            if let Some((newer, _)) = newer {
+            if let Some(&(newer, sent_ns, node)) = before.get(key)
+                && newer > *value
+                && Some(sent_ns) > lost_ns
+                && node == self.client.node()
+            {
                 let what = format!("{} still keeps {value} of {key}, where {newer} had been written", self.name);
                 self.world.find(Finding::Broken, what);
             }

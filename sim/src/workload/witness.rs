@@ -12,18 +12,17 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::pause;
 use super::worker::Worker;
 use crate::client::SimClient;
 use crate::options::DurabilityMode;
-use crate::options::Scenario;
 use crate::random::SeededRandom;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
 
 /// No other workload uses this database, so all of its events are the authors'.
-const DATABASE: u64 = 12;
-const EVENTS: &[u8] = b"__keyevent@12__:set";
+const DATABASE: u64 = 6;
+const EVENTS: &[u8] = b"__keyevent@6__:set";
 const CHANNEL: &[u8] = b"facts";
 const REPORT: &[u8] = b"if redis.call('EXISTS', KEYS[1]) == 1 then redis.call('PUBLISH', ARGV[1], KEYS[1]) end";
 
@@ -39,7 +38,7 @@ fn key(number: u64) -> Vec<u8> {
 
 /// Sets new keys, and reports those of other authors, until the world stops.
 pub async fn write(world: SimWorld, latest: Latest, index: u64) {
-    let mut worker = Worker::new(&world, format!("author-{index}"), world.client_in(DATABASE));
+    let mut worker = Worker::new(&world, format!("author-{index}"), world.strict_client_in(DATABASE));
     while !world.is_stopping() {
         let done = write_one(&mut worker, &latest).await;
         worker.end_turn(done).await;
@@ -56,7 +55,7 @@ async fn write_one(worker: &mut Worker, latest: &Latest) -> io::Result<()> {
     }
     let number = latest.fetch_add(1, Relaxed) + 1;
     let key = key(number);
-    if world.options.scenario == Scenario::Mixed && number.is_multiple_of(2) {
+    if world.options.scenario.is_sound() && number.is_multiple_of(2) {
         return client.call(&[b"MSET", &key, b"1", format!("twin:{number}").as_bytes(), b"1"]).await.map(drop);
     }
     if random.chance(2) {
@@ -88,7 +87,7 @@ struct Witness {
 /// Learns of keys until the world stops: by reading if `index` is even, else as a subscriber.
 pub async fn watch(world: SimWorld, latest: Latest, index: u64) {
     let name = format!("witness-{index}");
-    let (client, random) = (world.client_in(DATABASE), SeededRandom::of(world.options.seed, &name));
+    let (client, random) = (world.strict_client_in(DATABASE), SeededRandom::of(world.options.seed, &name));
     let mut witness = Witness { world, name, client, random, facts: VecDeque::new() };
     while !witness.world.is_stopping() {
         let watched = match witness.look_again().await {
@@ -110,7 +109,7 @@ impl Witness {
         self.world.trace.note(&self.name, format_args!("learns of {}", key.escape_ascii()));
         let options = &self.world.options;
         let writes_first = options.mode != DurabilityMode::Deferred && !options.faults.may_hold_up();
-        let is_due = writes_first && self.world.may_still_come(asked_ns);
+        let is_due = writes_first && options.nodes == 1 && self.world.may_still_come(asked_ns);
         if is_due && !self.world.primary().platter.contains(key) {
             let what = format!("{} learns of {}, which is in no file yet", self.name, key.escape_ascii());
             self.world.find(Finding::Broken, what);
@@ -142,7 +141,7 @@ impl Witness {
         while !self.world.is_stopping() {
             let number = latest.load(Relaxed);
             // A write of several shards must hold back a read of only one.
-            let is_narrow = self.world.options.scenario == Scenario::Mixed && self.random.chance(2);
+            let is_narrow = self.world.options.scenario.is_sound() && self.random.chance(2);
             let mut keys = [key(number), key(if is_narrow { number } else { self.random.bits() })];
             // The reply must wait for the new key, whether that is looked up first or last.
             let place = usize::from(!number.is_multiple_of(3));
@@ -153,7 +152,7 @@ impl Witness {
             {
                 self.learn(&keys[place], asked_ns);
             }
-            think(&mut self.random).await;
+            pause(&self.world, &mut self.random).await;
         }
         Ok(())
     }
@@ -170,7 +169,7 @@ impl Witness {
             {
                 self.learn(key, asked_ns);
             }
-            think(&mut self.random).await;
+            pause(&self.world, &mut self.random).await;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::think;
+use super::pause;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::SimWorld;
@@ -37,7 +37,6 @@ impl Worker {
         if let Err(error) = outcome {
             self.world.connection_failed(&self.name, &error);
         }
-        think(&mut self.random).await;
-        self.world.rest().await;
+        pause(&self.world, &mut self.random).await;
     }
 }

@@ -1,4 +1,4 @@
-//! The lasting faults of one machine, which are the same in every topology.
+//! The faults of one machine, which are the same in every topology.
 
 use std::time::Duration;
 
@@ -30,6 +30,14 @@ impl SimWorld {
             LastingFault::CutBus => self.cut_ways(Some(port + BUS_PORT_OFFSET), end_ns, touches),
             LastingFault::CutLinks => self.cut_ways(Some(port), end_ns, touches),
             _ => unreachable!("{fault} is no fault of a machine"),
+        }
+    }
+
+    /// Resets the replication links between this node and the others.
+    pub fn reset_links(&self, node: usize) {
+        for other in self.nodes.iter().filter(|other| other.index != node) {
+            wires::sever(other.address.ip(), self.nodes[node].address);
+            wires::sever(self.nodes[node].address.ip(), other.address);
         }
     }
 

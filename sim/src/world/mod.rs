@@ -19,6 +19,7 @@ use simurgh_kernel::time;
 
 use crate::client::SimClient;
 use crate::options::{Crash, DurabilityMode, TimelineOptions};
+use crate::random::SeededRandom;
 use crate::tally;
 use crate::trace::Trace;
 pub use node::{Moment, SimNode};
@@ -31,8 +32,6 @@ pub enum Finding {
     Broken,
     /// There was no progress although the faults allowed it, or it cost too much.
     Stuck,
-    /// The same, for a reason that is listed as an open fault of the server. The timeline goes on.
-    Open,
 }
 
 /// A moment at which a life of a server ended.
@@ -51,7 +50,6 @@ pub struct CrashAt {
 #[derive(Debug, Default)]
 struct WorldState {
     findings: Vec<(Finding, String)>,
-    open_findings: Vec<(Finding, String)>,
     crashes: Vec<CrashAt>,
     troubles: Vec<(u64, u64)>,
     stop: bool,
@@ -60,6 +58,8 @@ struct WorldState {
     is_resting: bool,
     are_engines_spared: bool,
     losses_ns: Vec<u64>,
+    /// The seed of the branch that the timeline has taken, or 0.
+    branch: u64,
     /// Until when a slot was, or will be, open for a move key by key.
     open_slot_until_ns: Option<u64>,
 }
@@ -114,14 +114,15 @@ impl SimWorld {
         self.client_in(self.options.database)
     }
 
-    /// The same, for a workload that takes an error in reply to a read for a finding.
-    pub fn strict_client(&self) -> SimClient {
-        if self.nodes.len() > 1 { self.client().needing_primary() } else { self.client() }
+    /// A client in any database, for a workload that takes an error for a finding.
+    pub fn strict_client_in(&self, database: u64) -> SimClient {
+        let client = self.client_in(database);
+        if self.nodes.len() > 1 { client.needing_primary() } else { client }
     }
 
-    /// Client number `index` of a workload with private keys: each has another database. The toy has only one.
-    pub fn private_client(&self, index: u64) -> SimClient {
-        self.client_in(if self.options.scenario.is_node() { self.options.database + index } else { 0 })
+    /// The same in the database that the workloads share.
+    pub fn strict_client(&self) -> SimClient {
+        self.strict_client_in(self.options.database)
     }
 
     /// A client of the primary, in any database.
@@ -144,9 +145,19 @@ impl SimWorld {
         if self.nodes.len() > 1 { client.greeting("CLIENT CAPA REDIRECT") } else { client }
     }
 
-    /// Reads the primary's wall clock.
+    /// Reads the wall clocks. Any node may be the primary, so the reading covers them all.
     pub fn server_clock(&self) -> Moment {
-        self.primary().clock()
+        self.nodes.iter().map(SimNode::clock).reduce(Moment::covering).expect("a world has a node")
+    }
+
+    /// Lets all later steps differ from those of the timeline's seed.
+    pub fn branch_off(&self, seed: u64) {
+        self.shared().branch = seed;
+    }
+
+    /// A generator for what happens next, which is another one on each branch.
+    pub fn random_from_now(&self, part: &str) -> SeededRandom {
+        SeededRandom::of(self.options.seed, &format!("{part} at {} on {}", time::monotonic_ns(), self.shared().branch))
     }
 
     /// The record of promises.
@@ -226,9 +237,7 @@ impl SimWorld {
     pub fn find(&self, finding: Finding, what: String) {
         self.trace.note("judge", format_args!("{finding:?}: {what}"));
         let mut shared = self.shared();
-        if finding == Finding::Open {
-            shared.open_findings.push((finding, what));
-        } else if finding == Finding::Broken || shared.findings.is_empty() {
+        if finding == Finding::Broken || shared.findings.is_empty() {
             shared.findings.push((finding, what));
         }
     }
@@ -243,12 +252,6 @@ impl SimWorld {
         }
     }
 
-    /// Everything found, with the open faults.
-    pub fn all_findings(&self) -> Vec<(Finding, String)> {
-        let shared = self.shared();
-        [&shared.findings[..], &shared.open_findings].concat()
-    }
-
     /// The findings that end the timeline.
     pub fn findings(&self) -> Vec<(Finding, String)> {
         self.shared().findings.clone()
@@ -260,9 +263,9 @@ impl SimWorld {
     }
 
     /// Whether an unanswered request may still run. The server executes requests that it has read from a closed
-    /// connection, unless it crashes.
+    /// connection, unless it crashes. Among several nodes, the client does not know whose crash would count.
     pub fn may_still_come(&self, sent_ns: u64) -> bool {
-        !self.shared().crashes.iter().any(|crash| crash.ns >= sent_ns)
+        self.nodes.len() > 1 || !self.shared().crashes.iter().any(|crash| crash.ns >= sent_ns)
     }
 
     /// Notes that nothing passes between the server and its clients, from now on until then.
@@ -292,6 +295,9 @@ impl SimWorld {
         let stalls_ns = self.options.disk_ns();
         let at_risk_ns = 2_000_000_000 + stalls_ns + self.options.slack_ns();
         let shared = self.shared();
+        if self.nodes.len() > 1 {
+            return shared.losses_ns.iter().all(|ns| *ns < sent_ns);
+        }
         let crashes = shared.crashes.iter().filter(|crash| crash.ns >= sent_ns);
         // Whatever was on the disk, it is not there any more.
         let lies = self.options.faults.sync_lies_one_in > 0;
@@ -300,7 +306,7 @@ impl SimWorld {
             return false;
         }
         // In every mode but `deferred`, a node writes before it answers, as long as the disk takes writes.
-        let is_written = self.options.scenario.is_node() && !self.options.faults.may_hold_up();
+        let is_written = !self.options.faults.may_hold_up();
         // An orderly stop syncs everything, so later crashes cannot lose the write.
         crashes.take_while(|crash| crash.crash != Crash::Shutdown).all(|crash| match (self.options.mode, crash.crash) {
             (_, Crash::Wipe) => false,

@@ -34,15 +34,28 @@ pub fn host_and_port(node: Option<usize>) -> String {
     node.map(address_of).map_or("NO ONE".to_owned(), |address| format!("{} {}", address.ip(), address.port()))
 }
 
-/// A reading of a node's wall clock.
+/// A reading of one or more wall clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moment {
-    /// The time in milliseconds.
+    /// The time in milliseconds, by the clock that is furthest behind.
     pub ms: i64,
-    /// The latest that it ever showed.
+    /// The same by the clock that is furthest ahead.
+    pub ahead_ms: i64,
+    /// The latest that any has ever shown.
     pub latest_ms: i64,
     /// The number of steps so far.
     pub steps: u64,
+}
+
+impl Moment {
+    pub(super) fn covering(self, other: Self) -> Self {
+        Self {
+            ms: self.ms.min(other.ms),
+            ahead_ms: self.ahead_ms.max(other.ahead_ms),
+            latest_ms: self.latest_ms.max(other.latest_ms),
+            steps: self.steps + other.steps,
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -87,7 +100,7 @@ impl SimNode {
         #[cfg(not(madsim))]
         let ms = simurgh_kernel::time::wall_ms();
         let state = self.state();
-        Moment { ms, latest_ms: state.latest_ms.max(ms), steps: state.clock_steps }
+        Moment { ms, ahead_ms: ms, latest_ms: state.latest_ms.max(ms), steps: state.clock_steps }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, NodeState> {

@@ -95,14 +95,17 @@ impl SimWorld {
             NodeOptions { settings, config_file: None, disk, allocator: None, set_log_level: None, open_engine };
         let running = simurgh_system::start_node(options).await.map_err(|error| io::Error::other(error.to_string()))?;
         let node = running.node.clone();
-        place.state().serving = Some(Arc::downgrade(&node));
         if place.index < self.nodes.len() {
             core::spawn(busy::hold_now_and_then(node.clone(), self.options.busy, self.options.seed));
             if has_engine {
                 core::spawn(engine::churn::run(self.clone(), node.clone(), faults));
             }
         }
-        core::spawn(async move { while !node.store.stop_on_signal(signals.next().await, false).await {} });
+        core::spawn(async move {
+            // A simulated signal kills a process whose tasks have never waited for one.
+            place.state().serving = Some(Arc::downgrade(&node));
+            while !node.store.stop_on_signal(signals.next().await, false).await {}
+        });
         if running.until_shutdown().await { Ok(()) } else { Err(io::Error::other(EXIT_CODE_1)) }
     }
 

@@ -200,6 +200,7 @@ impl Client {
                     // Later waiters must not overtake this one.
                     break;
                 }
+                planted!(ForgottenWaiter, break);
             }
         }
     }
@@ -242,9 +243,11 @@ impl Client {
         self.effects.shows_expired &= waiter.terms.client == self.shared.id;
         let mut shards = HeldShards(held);
         let started = time::ticks();
+        planted!(UnloggedServing, self.effects.recording = false);
         // `Waiter::end` spins meanwhile. Simulated threads share one real thread, so this one would never go on.
         let succeeded =
             rehearsal::without_stops(|| HandlerCall::new(waiter.command, &waiter.args()).run(self, &mut shards));
+        planted!(UnloggedServing, self.effects.recording = true);
         let nanos = time::ticks_to_ns(started, time::ticks());
         let mut reply = std::mem::replace(&mut *self.reply, own);
         (self.session.database, self.session.no_touch) = (database, no_touch);

@@ -104,6 +104,18 @@ impl EngineShared {
     }
 }
 
+/// The scripts' `cjson`, for a state that is no engine's. The library keeps the state's hook at `instructions_per_hook`.
+///
+/// # Errors
+/// When the state has no memory for the library.
+pub fn cjson_for(lua: &Lua, instructions_per_hook: u32) -> mlua::Result<Table> {
+    let shared = EngineShared::new();
+    shared.slices.full.set(instructions_per_hook as c_int);
+    shared.slices.are_fixed.set(true);
+    lua.set_app_data(Rc::new(shared));
+    cjson::table(lua, &cjson::SharedJsonSettings::new())
+}
+
 /// Lua 5.1.
 pub struct LuaEngine {
     lua: Lua,

@@ -61,6 +61,7 @@ pub fn unload(store: &Store, held: &mut AllShards<'_>) {
     if store.log.stage() != AofStage::On {
         return;
     }
+    sometimes!(Unloaded);
     store.commitment.lose_copy();
     store.replication.is_unloaded.store(true, Release);
     held.send(ShardMessage::Replace(Shard::all(&store.layout)));

@@ -6,9 +6,9 @@ use simurgh_cluster::group::STATE_FILE;
 use simurgh_kernel::time;
 
 use super::Mishaps;
+use crate::audit::files_of;
 use crate::group::OUTAGE_MS_MAX;
 use crate::options::Crash;
-use crate::swarm::fleet::files_of;
 use crate::tally;
 
 /// Longer than an operator needs to notice, and to send a few commands.

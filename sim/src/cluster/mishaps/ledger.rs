@@ -7,9 +7,9 @@ use std::time::Duration;
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 
+use crate::audit::Contents;
 use crate::client::{SimClient, redirected_to, text, try_ask};
 use crate::group::SimGroup;
-use crate::swarm::contents::Contents;
 use crate::world::Finding;
 
 /// Their slots lie in all shares of up to four groups.

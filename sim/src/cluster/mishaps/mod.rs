@@ -57,7 +57,7 @@ pub async fn run_mishaps(world: SimWorld) {
     // Terms and epochs begin anew at any step, so the judges of testimony only keep the nodes' views.
     nodes.state().is_rebuilt = true;
     let mut views = Invariants::new(nodes.clone());
-    rehearsal::set_judge(move |fact| views.judge(fact));
+    rehearsal::add_judge(move |fact| views.judge(fact));
     let (faults, ledger) = (GroupSteps::new(nodes.clone()), Ledger::new(nodes.clone()));
     direct(world, Mishaps { nodes, faults, random, ledger, is_cache, was_parted: false }).await;
 }

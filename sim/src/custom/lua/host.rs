@@ -33,6 +33,7 @@ pub fn functions(lua: &Lua, workload: PathBuf) -> mlua::Result<Table> {
     let host = lua.create_table()?;
     host.set("faults", lua.create_table_from(fault_names().into_iter().map(|name| (name, true)))?)?;
     host.set("place", lua.create_function(|lua, level: Option<usize>| Ok(limits::place(lua, level.unwrap_or(1))))?)?;
+    host.set("cjson", simurgh_scripting::cjson_for(lua, limits::INSTRUCTIONS_PER_LOOK)?)?;
     host.set("read", lua.create_function(read)?)?;
     host.set("now", lua.create_function(now_ms)?)?;
     host.set("running", lua.create_function(is_running)?)?;

@@ -9,7 +9,7 @@ use crate::custom::report::{Failure, FailureKind};
 
 const MEGABYTES_MAX: usize = 256;
 const INSTRUCTIONS_MAX: u32 = 50_000_000;
-const INSTRUCTIONS_PER_LOOK: u32 = 5000;
+pub const INSTRUCTIONS_PER_LOOK: u32 = 5000;
 /// One instruction can take any time, as in a pattern that backtracks. Only real time ends that.
 const SECONDS_MAX: u32 = 30;
 /// How many frames are searched for the user's code.

@@ -177,6 +177,17 @@ function env.xpcall(body, handler)
   return finish(env.pcall(body))
 end
 
+-- The library raises userdata, which env.pcall would take for an exceeded limit.
+env.cjson = host.cjson
+for _, name in ipairs { "encode", "decode" } do
+  local convert = host.cjson[name]
+  env.cjson[name] = function(...)
+    local is_fine, result = pcall(convert, ...)
+    need(is_fine, "%s", is_fine or tostring(result):match("[^\n]*"))
+    return result
+  end
+end
+
 function sandbox.read(path)
   need(type(path) == "string", "a file's name is a string, not %s", type(path))
   local text, problem = host.read(path)
@@ -195,7 +206,7 @@ function sandbox.run(path, text)
 end
 
 local LOADING = {}
-local modules = {}
+local modules = { cjson = host.cjson }
 
 function env.require(name)
   need(type(name) == "string", "require needs a name")

@@ -6,9 +6,7 @@
 //! | `strikes` | how each fault is made, and what it may cost |
 //! | `watch` | the probes, and what they have seen |
 //! | `symptoms` | the judges |
-//! | `open` | the faults of the server that are known and not mended |
 
-mod open;
 mod strikes;
 mod symptoms;
 mod watch;
@@ -19,8 +17,6 @@ use super::nodes::SimGroup;
 use crate::features::Feature;
 use crate::options::LastingFault;
 use crate::tally;
-use crate::world::Finding;
-pub use open::{MENDED_FAULTS, OPEN_FAULTS, OpenFault};
 use strikes::Striker;
 use symptoms::{SLOW_DISKS_MS_MAX, SLOW_FAILOVER_MS_MAX};
 use watch::Watch;
@@ -53,13 +49,7 @@ pub async fn run(group: &Arc<SimGroup>, fault: LastingFault) {
     tally::reach("a group was judged under a lasting fault");
     for symptom in symptoms::judge(&seen, allowance) {
         let what = format!("{} under the lasting fault {fault}: {seen:?}", symptom.describe(&seen));
-        match OPEN_FAULTS.iter().find(|open| open.explains(symptom, &seen)) {
-            Some(open) => {
-                tally::open_fault(open.name);
-                world.find(Finding::Open, format!("{}: {what}", open.name));
-            }
-            None => world.find(symptom.finding(), what),
-        }
+        world.find(symptom.finding(), what);
     }
     striker.mend();
 }

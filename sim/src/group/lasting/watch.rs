@@ -27,7 +27,7 @@ const LOAD_ONE_IN: u64 = 40;
 
 /// What was seen while a fault lasted.
 #[derive(Debug)]
-#[allow(dead_code, reason = "findings print every field, and open faults tell causes apart by them")]
+#[allow(dead_code, reason = "findings print every field")]
 pub struct Observation {
     pub fault: LastingFault,
     pub victims: Vec<usize>,

@@ -12,21 +12,14 @@ const LIFE_MS_MAX: u64 = 60;
 /// The steps between two weights. It scatters them, and none comes twice.
 const WEIGHT_STRIDE: u64 = 37_337;
 
-/// What may expire in a timeline.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mortality {
-    Nothing,
-    Keys,
-    KeysAndFields,
-}
-
 /// A transaction that is being drawn.
 pub struct Draft<'a> {
     pub keys: ShelfKeys,
     /// The state after the commands so far.
     pub shelf: Shelf,
     pub commands: Vec<Request>,
-    pub mortality: Mortality,
+    /// Whether keys and fields may get an expiry.
+    pub may_expire: bool,
     /// The primary's clock.
     pub now_ms: i64,
     /// How many weights were handed out.
@@ -53,7 +46,7 @@ impl Draft<'_> {
             9 => self.remove(&any),
             10 | 11 if key != any => self.rename(&key, &any),
             12 if key != any => self.copy(&key, &any),
-            13 | 14 if self.mortality != Mortality::Nothing => self.expire(&key),
+            13 | 14 if self.may_expire => self.expire(&key),
             _ => self.put(&any),
         }
     }
@@ -145,7 +138,7 @@ impl Draft<'_> {
 
     fn expire(&mut self, key: &str) {
         let at_ms = self.now_ms + self.random.between(1, LIFE_MS_MAX).cast_signed();
-        let has_fields = self.mortality == Mortality::KeysAndFields && self.shelf[key].format == Format::Hash;
+        let has_fields = self.shelf[key].format == Format::Hash;
         let (line, expiry) = if has_fields && self.random.chance(2) {
             (format!("HPEXPIREAT {key} {at_ms} FIELDS 1 colour"), Expiry::Colour(at_ms))
         } else {

@@ -3,15 +3,13 @@
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::changes::{Draft, Mortality, new_weight};
+use super::changes::{Draft, new_weight};
 use super::layout::{Index, LASTING, MEMOS, PASSING, ShelfKeys};
 use super::queries::Question;
 use super::session::{Session, Start};
 use super::{SearchRecorder, searcher};
 use crate::client::text;
-use crate::features::Feature;
 use crate::judge::search::{Format, Seen, Shelf};
-use crate::options::{Course, TimelineOptions};
 use crate::request::{self, Request};
 use crate::workload::session::is_refusal;
 use crate::world::SimWorld;
@@ -44,15 +42,6 @@ pub async fn run(world: SimWorld, recorder: SearchRecorder, index: u64) {
     while shelver.session.pause().await {
         shelver.take_turn().await;
     }
-}
-
-fn mortality(options: &TimelineOptions) -> Mortality {
-    // Under a limit of memory, a key with an expiry may be evicted before its time.
-    if options.adds(Feature::MemoryLimit) || options.lasting.is_some() {
-        return Mortality::Nothing;
-    }
-    // This course compares digests unless a key has an expiry, and cannot tell whether a field has one.
-    if options.course == Course::Replication { Mortality::Keys } else { Mortality::KeysAndFields }
 }
 
 impl Shelver {
@@ -116,9 +105,9 @@ impl Shelver {
         let Session { world, recorder, random, .. } = &mut self.session;
         let records = &mut *recorder.records();
         let history = &mut records.shelves[self.keys.number];
-        let (mortality, now_ms) = (mortality(&world.options), world.server_clock().ms);
+        let (may_expire, now_ms) = (!world.options.may_evict(), world.server_clock().ms);
         let (shelf, weights) = (history.shelf(parent)?.clone(), &mut records.weights);
-        let mut draft = Draft { keys: self.keys, shelf, commands: Vec::new(), mortality, now_ms, weights, random };
+        let mut draft = Draft { keys: self.keys, shelf, commands: Vec::new(), may_expire, now_ms, weights, random };
         let mut look = None;
         for _ in 0..draft.random.between(1, 4) {
             draft.change();

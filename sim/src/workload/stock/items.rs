@@ -3,8 +3,7 @@
 use simurgh_protocol::config::ConfigKey;
 
 use super::kinds::{KINDS, Kind};
-use crate::features::Feature;
-use crate::options::{Course, TimelineOptions};
+use crate::options::TimelineOptions;
 use crate::random::SeededRandom;
 
 /// No other client erases these.
@@ -47,17 +46,13 @@ impl Item {
         use Expiry::{FieldFar, FieldSoon, KeyFar, KeySoon, None};
         let kind = random.pick(KINDS);
         let expiry = match *random.pick(&[None, None, KeyFar, KeySoon]) {
-            // The steps of replication wait until no key has an expiry, and ask for the snapshot of an old Redis.
-            _ if options.course == Course::Replication => None,
             None if kind.name == "hash" => *random.pick(&[None, FieldFar, FieldSoon]),
             expiry => expiry,
         };
         let tag = if options.has_cluster_mode() { random.pick(&TAGS) } else { "" };
         let swarm = &options.swarm;
         let may_be_erased = swarm.may_flush || swarm.may_diverge() || swarm.has(ConfigKey::MaxMemory);
-        // Behind a lasting fault, a group's judge of resources sets a limit too.
-        let has_limit = options.adds(Feature::MemoryLimit) || (options.has_groups() && options.lasting.is_some());
-        let may_be_evicted = has_limit && expiry == KeyFar;
+        let may_be_evicted = options.may_evict() && expiry == KeyFar;
         Self {
             kind,
             key: format!("stock:{tag}{}:{number}", kind.name),

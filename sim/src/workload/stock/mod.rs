@@ -123,7 +123,7 @@ impl Keeper {
         commands.push(format!("SET {} {state}", item.state_key()));
         let (_, shown) = self.transact(index, commands).await?;
         self.items[index].is_made = true;
-        self.session.recorder.end_change(state, shown, &self.session.world);
+        self.session.recorder.end_change(state, shown);
         Some(())
     }
 
@@ -133,7 +133,7 @@ impl Keeper {
         let (state, item) = (number(&state).map(|state| state as usize), &mut self.items[index]);
         item.is_made &= state.is_some();
         if item.is_judged
-            && let Err(what) = self.session.recorder.see((index, item), state, &shown, invoked_ns, &self.session.world)
+            && let Err(what) = self.session.recorder.see((index, item), state, &shown, invoked_ns)
         {
             self.session.find(what);
         }

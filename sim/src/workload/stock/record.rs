@@ -10,8 +10,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use simurgh_kernel::time;
 
 use super::items::Item;
-use crate::tally;
-use crate::world::SimWorld;
 
 /// A change, which leads to the state with its number.
 #[derive(Debug)]
@@ -19,17 +17,9 @@ struct Change {
     item: usize,
     invoked_ns: u64,
     /// `None` without a reply. It may then still run at any later time.
-    answer: Option<Answer>,
+    answered_ns: Option<u64>,
     /// The item behind it, as it was first seen.
     shown: Option<String>,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct Answer {
-    ns: u64,
-    /// The primary at that time, and the number of crashes before.
-    primary: usize,
-    crashes: usize,
 }
 
 /// A look that has not found the last acknowledged change.
@@ -63,15 +53,13 @@ impl StockRecorder {
     /// Returns the number of the new state.
     pub(super) fn begin_change(&self, item: usize) -> usize {
         let mut records = self.records();
-        records.changes.push(Change { item, invoked_ns: time::monotonic_ns(), answer: None, shown: None });
+        records.changes.push(Change { item, invoked_ns: time::monotonic_ns(), answered_ns: None, shown: None });
         records.changes.len() - 1
     }
 
-    pub(super) fn end_change(&self, state: usize, shown: String, world: &SimWorld) {
-        let answer =
-            Answer { ns: time::monotonic_ns(), primary: world.primary().index, crashes: world.crashes().len() };
+    pub(super) fn end_change(&self, state: usize, shown: String) {
         let change = &mut self.records().changes[state];
-        (change.answer, change.shown) = (Some(answer), Some(shown));
+        (change.answered_ns, change.shown) = (Some(time::monotonic_ns()), Some(shown));
     }
 
     /// Takes a look at an item. The error breaks S1.
@@ -81,11 +69,11 @@ impl StockRecorder {
         state: Option<usize>,
         shown: &str,
         invoked_ns: u64,
-        world: &SimWorld,
     ) -> Result<(), String> {
         let (Records { changes, losses }, key) = (&mut *self.records(), &item.key);
-        let is_settled = |change: &Change| change.item == index && change.answer.is_some_and(|it| it.ns <= invoked_ns);
-        let is_before = |last| state.is_none_or(|state| state < last && changes[state].answer.is_some());
+        let is_settled =
+            |change: &Change| change.item == index && change.answered_ns.is_some_and(|ns| ns <= invoked_ns);
+        let is_before = |last| state.is_none_or(|state| state < last && changes[state].answered_ns.is_some());
         if let Some(last) = changes.iter().rposition(is_settled).filter(|last| is_before(*last)) {
             let what = format!("S2: `{key}` is in state {state:?}, although {last} was acknowledged");
             losses.push(Loss { from_ns: changes[last].invoked_ns, to_ns: time::monotonic_ns(), what });
@@ -96,15 +84,6 @@ impl StockRecorder {
         let first = change.shown.get_or_insert_with(|| shown.to_owned());
         if !first.starts_with(shown) {
             return Err(format!("S1: `{key}` in state {state} was {first}, and is {shown}"));
-        }
-        if let Some(answer) = change.answer {
-            let ways = [
-                (answer.crashes < world.crashes().len(), "a crash"),
-                (answer.primary != world.primary().index, "a promotion"),
-            ];
-            for (_, way) in ways.into_iter().filter(|(has_come, _)| *has_come) {
-                tally::compared(&format!("{} after {way}", item.kind.name));
-            }
         }
         Ok(())
     }

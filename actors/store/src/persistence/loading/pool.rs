@@ -196,6 +196,7 @@ impl WorkerPool {
         offset: u64,
         path: &Arc<str>,
     ) -> Result<(), RecoveryError> {
+        planted!(ImmortalFields if args.is(0, "HPEXPIREAT"), return Ok(()));
         let placement = place(Command::Data(command), args, &self.context.layout);
         let (first_hash, shards) = (placement.first_hash(), placement.shards());
         let index = shards.iter().next().unwrap_or(0) % self.queues.len();

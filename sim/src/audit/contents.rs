@@ -8,8 +8,9 @@ use simurgh_storage::{Collection, EntryRef};
 use simurgh_system::{Node, NodeStatus};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::marks::MARKS;
+use super::Way;
 use crate::engine::disk::without_faults;
+use crate::swarm::marks::MARKS;
 
 /// A key, or a part of one that expires or changes by itself: a hash's field, a stream's group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,6 +35,8 @@ pub struct Contents {
     records: BTreeMap<Place, Held>,
     /// The definitions of indexes, as the commands that make them.
     catalog: Vec<String>,
+    /// The type, the form and the kind of expiry of each key.
+    kinds: BTreeMap<Vec<u8>, (&'static str, &'static str, bool)>,
     /// The numbered writes that it holds.
     pub marks: BTreeSet<u64>,
     /// A numbered write that it holds twice. Each is sent only once.
@@ -69,6 +72,8 @@ impl Contents {
 
     /// Adds a key.
     pub fn add(&mut self, database: usize, entry: EntryRef<'_>) {
+        self.kinds
+            .insert(entry.key().to_vec(), (entry.type_name(), entry.encoding_name(), entry.expires_at().is_some()));
         let mut put = |part: &[u8], digest, field_expires_ms| {
             let place = Place { database, key: entry.key().to_vec(), part: part.to_vec() };
             self.places.insert(place, Held { digest, key_expires_ms: entry.expires_at(), field_expires_ms });
@@ -141,14 +146,23 @@ impl Contents {
 
     /// The names of its keys, in any database.
     pub fn keys(&self) -> BTreeSet<Vec<u8>> {
-        self.places.keys().map(|place| place.key.clone()).collect()
+        self.kinds.keys().cloned().collect()
     }
 
     /// Keeps only the keys for which `keeps` holds, and no definition of an index.
     pub fn retain(&mut self, keeps: impl Fn(&[u8]) -> bool) {
         self.catalog.clear();
+        self.kinds.retain(|key, _| keeps(key));
         self.places.retain(|place, _| keeps(&place.key));
         self.records.retain(|place, _| keeps(&place.key));
+    }
+
+    /// As [`Contents::difference`], and counts the kinds of value that have been copied in this way.
+    pub fn difference_from_copy(&self, copy: &Self, way: Way, now_ms: Option<i64>) -> Option<String> {
+        for (name, form, expires) in self.kinds.values().collect::<BTreeSet<_>>() {
+            way.note(&format!("{name} as {form}{}", if *expires { ", expiring" } else { "" }));
+        }
+        self.difference(copy, now_ms)
     }
 
     /// Describes the first place where the two differ. With `now_ms`, what has expired by then counts as absent, and producers'

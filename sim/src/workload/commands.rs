@@ -1,0 +1,30 @@
+//! The swarm's data commands. No model predicts their replies, but replicas and files must come to the same data.
+
+use std::time::Duration;
+
+use simurgh_grammar::SwarmGenerator;
+use simurgh_kernel::time;
+
+use crate::random::SeededRandom;
+use crate::request::Request;
+use crate::swarm::marks;
+use crate::world::SimWorld;
+
+/// Whether the request could touch the keys that are judged.
+fn is_destructive(request: &Request) -> bool {
+    marks::erases(request) || request.iter().any(|word| word.eq_ignore_ascii_case(b"swapdb"))
+}
+
+/// Runs one client until all faults have ended.
+pub async fn run(world: SimWorld) {
+    let mut random = SeededRandom::of(world.options.seed, "commands");
+    let mut grammar = SwarmGenerator::new(world.options.seed).fork(random.bits());
+    let mut client = world.hasty_client_in(0);
+    while !world.is_stopping() && !world.is_healed() {
+        let mut requests = grammar.requests(world.server_clock().ms);
+        requests.retain(|request| !is_destructive(request));
+        client.try_pipeline(&requests, Duration::from_millis(500)).await;
+        time::sleep(Duration::from_millis(random.below(20))).await;
+        world.rest().await;
+    }
+}
