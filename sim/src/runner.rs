@@ -16,6 +16,7 @@ use tracing_subscriber::layer::{Context as LayerContext, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::campaign::CampaignPlan;
+use crate::features::Feature;
 use crate::group::SPOILED_COMMAND;
 use crate::options::Scenario;
 use crate::steering::moments;
@@ -90,7 +91,10 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     options.chances.put_in_force(seed);
     threads::limit_turns(TURNS_MAX);
     if options.has_knobs {
-        println!("knobs: {}", rehearsal::knobs::draw(seed));
+        // Only with this knob do the small values of a timeline go over to pages.
+        let wants_pages = scenario.is_sound() && options.adds(Feature::Engine);
+        let mut draws = (0..).map(|attempt| rehearsal::knobs::draw(seed ^ (attempt << 40)));
+        println!("knobs: {}", draws.find(|small| !wants_pages || small.contains("ValuePart")).unwrap_or_default());
     }
     match scenario {
         Scenario::Mutant(mistake) if options.is_planted => mistake.plant(),

@@ -12,15 +12,17 @@ use simurgh_protocol::resp::decode::Value;
 
 use crate::audit::Way;
 use crate::client::SimClient;
-use crate::director::{self, direct};
+use crate::director::{self, direct, drills};
+use crate::disk::{DiskFaults, Platter};
 use crate::features::Feature;
 use crate::lives::ServerMachine;
 use crate::options::{Course, Scenario, TimelineOptions};
+use crate::settings::{PersistenceSettings, persistence_settings};
 use crate::steering::moments;
 use crate::trace::Trace;
 use crate::verdict::{self, LastLook};
 use crate::workload::{self, Histories, append, bank, counter, groups, mirror, queue, search, series, stock, swap};
-use crate::world::{Finding, SimWorld};
+use crate::world::{Finding, SimNode, SimWorld};
 use crate::{audit, cluster, group, operator, recording, replication, swarm, tally, trouble};
 
 /// How long anything may take once nothing goes wrong any more.
@@ -98,6 +100,11 @@ struct ClientMachine {
 impl ClientMachine {
     fn start(world: &SimWorld) -> Self {
         let machine = Machine::new("clients", CLIENTS);
+        if stock::has_reference(&world.options) {
+            let persistence = PersistenceSettings { append_only: false, ..PersistenceSettings::default() };
+            let platter = Platter::new(0, DiskFaults::default());
+            world.start(&SimNode::new(stock::REFERENCE, platter), persistence_settings(1, 1, persistence));
+        }
         let histories = Histories::default();
         let mut tasks = Vec::new();
         for workload in workload::ALL {
@@ -128,9 +135,10 @@ impl ClientMachine {
         self.end = last_look.output().await.flatten();
         self.machine.spawn(stock::look(world.clone(), self.histories.stock.clone())).output().await;
         let gauges = series::look(world.clone(), self.histories.series.clone());
-        let (world, searches) = (world.clone(), self.histories.searches.clone());
-        self.machine.spawn(async move { search::look(&world, &searches).await }).output().await;
+        let (own, searches) = (world.clone(), self.histories.searches.clone());
+        self.machine.spawn(async move { search::look(&own, &searches).await }).output().await;
         self.machine.spawn(gauges).output().await;
+        self.machine.spawn(drills::run(world.clone())).output().await;
     }
 }
 

@@ -8,6 +8,14 @@ use crate::tally;
 use crate::workload::{Histories, append};
 use crate::world::{Finding, SimWorld};
 
+/// The error says which rule is broken.
+pub type Verdict = Result<(), String>;
+
+/// Fails with a text unless a rule holds.
+pub fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Verdict {
+    if holds { Ok(()) } else { Err(otherwise()) }
+}
+
 /// The data at the end of the timeline.
 pub struct LastLook {
     /// The counter that INCR changes.

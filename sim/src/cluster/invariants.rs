@@ -11,8 +11,7 @@ use simurgh_system::facts::{GroupFact, Purged};
 use super::tags::SimCluster;
 use crate::audit::{Contents, Way};
 use crate::tally;
-
-type Verdict = Result<(), String>;
+use crate::verdict::Verdict;
 
 pub struct SlotInvariants {
     cluster: Arc<SimCluster>,

@@ -12,12 +12,13 @@ use simurgh_protocol::{HashSlot, SlotSet};
 use super::tags::{SimCluster, TAGS, key_of, slot_of, waiter_of};
 use super::{clients, ending, flush};
 use crate::client::{SimClient, redirected_to, text, try_ask};
-use crate::director::Steps;
+use crate::director::{Steps, drills};
 use crate::features::Feature;
 use crate::group::{GroupSteps, lasting, procedures, resources};
 use crate::options::{LastingFault, Scenario};
 use crate::random::SeededRandom;
 use crate::tally;
+use crate::verdict::{Verdict, require};
 use crate::world::node::host_and_port;
 use crate::world::{Finding, SimWorld};
 
@@ -83,6 +84,8 @@ impl Steps for ClusterSteps {
 
     async fn finish(&mut self) {
         ending::judge(&self.cluster).await;
+        drills::demand(&self.world, |random| Self { random, ..Self::new(self.cluster.clone()) }.move_calmly()).await;
+        ending::judge(&self.cluster).await;
         if procedures::follow(&self.cluster.nodes).await {
             ending::judge(&self.cluster).await;
         }
@@ -147,7 +150,16 @@ impl ClusterSteps {
         slots.ranges().map(|(first, last)| format!("{first} {last}")).collect::<Vec<_>>().join(" ")
     }
 
-    async fn migrate(&mut self, planned: &Move) {
+    /// A drill: a migration succeeds.
+    async fn move_calmly(mut self) -> Verdict {
+        let Some(planned) = self.plan() else { return Ok(()) };
+        self.order_migration(&planned);
+        let has_moved =
+            || self.cluster.state().map.as_ref().and_then(|map| map.owner_of(planned.slot)) == Some(planned.groups.1);
+        require(drills::within(5000, has_moved).await, || format!("slot {} does not migrate", planned.slot))
+    }
+
+    fn order_migration(&mut self, planned: &Move) {
         let ranges = self.draw_ranges(planned);
         if self.random.chance(2) {
             let order = format!("CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {}", planned.target_id);
@@ -155,6 +167,10 @@ impl ClusterSteps {
         } else {
             self.faults.send(planned.target, format!("CLUSTER MIGRATION IMPORT {ranges}"));
         }
+    }
+
+    async fn migrate(&mut self, planned: &Move) {
+        self.order_migration(planned);
         if self.world.options.adds(Feature::AimedFaults) && self.random.chance(4) {
             return flush::strike(&self.cluster, &self.faults, planned.source, planned.target).await;
         }

@@ -3,9 +3,11 @@
 //!
 //! | file | subject |
 //! | --- | --- |
+//! | `drills` | what must work once all faults have ended |
 //! | `settings` | the directives that are added to a node's own |
 //! | `visitors` | administrators, writers that fill the memory, and busy shards |
 
+pub mod drills;
 pub mod settings;
 mod visitors;
 

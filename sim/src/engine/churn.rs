@@ -88,10 +88,11 @@ fn drop_and_judge(node: &Node, judges: bool) -> Result<(), String> {
             }
         }
         if let Some(tier) = node.store.tier().filter(|_| judges) {
-            let mut spaces = tier.used_spaces().into_iter();
-            spaces
-                .try_for_each(|space| audit_space(&*tier.view(), space.id))
-                .map_err(|error| format!("E9: {error}"))?;
+            // A space that is being loaded has the pages of a large value before its head.
+            let mut is_served = |id: &u64| all.iter().any(|index| held.get(index).database_with(*id).is_some());
+            for id in tier.used_space_ids().iter().filter(|id| is_served(id)) {
+                audit_space(&*tier.view(), *id).map_err(|error| format!("E9: {error}"))?;
+            }
         }
         Ok(())
     })

@@ -6,9 +6,12 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::clients::DATABASE;
-use super::nodes::SimGroup;
+use super::nodes::{SimGroup, name_of};
 use crate::audit::{Contents, Way};
 use crate::client::{SimClient, text, try_ask};
+use crate::director::drills::within;
+use crate::random::SeededRandom;
+use crate::verdict::{Verdict, require};
 use crate::world::Finding;
 
 /// How often the end is tried, 100 ms apart. A pause or a restart may still be under way at first.
@@ -28,6 +31,28 @@ pub async fn judge(group: &SimGroup) {
         time::sleep(Duration::from_millis(100)).await;
     }
     group.world.find(Finding::Stuck, format!("the healed group does not get to {missing}"));
+}
+
+/// A drill: a member starts again, or takes over. Neither costs a full sync.
+pub async fn change_roles(group: &SimGroup, mut random: SeededRandom) -> Verdict {
+    let (primary, members) = group.owners_of(b"a").ok_or("a group has no primary")?;
+    if members.is_empty() {
+        return Ok(());
+    }
+    let (member, full_syncs) = (*random.pick(&members), group.state().full_syncs);
+    let leader = if random.chance(2) {
+        group.terminate(member, 0);
+        require(within(3000, || !group.world.nodes[member].is_serving()).await, || {
+            format!("node {member} does not stop")
+        })?;
+        primary
+    } else {
+        group.order(member, &format!("GROUP SWITCHOVER {}", name_of(member))).await;
+        member
+    };
+    let is_settled = || group.is_whole() && group.owners_of(b"a").is_some_and(|(node, _)| node == leader);
+    require(within(3000, is_settled).await, || format!("node {leader} does not come to lead a whole group"))?;
+    require(group.state().full_syncs == full_syncs, || "a restart or a switchover costs a full sync".to_owned())
 }
 
 /// The error names what is not there yet.

@@ -15,15 +15,10 @@ use super::nodes::SimGroup;
 use super::twin;
 use crate::random::SeededRandom;
 use crate::tally;
+use crate::verdict::{Verdict, require};
 
 /// One commit in so many is looked up on the disks, and the first of each epoch.
 const DISKS_READ_ONE_IN: u64 = 12;
-
-type Verdict = Result<(), String>;
-
-fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Verdict {
-    if holds { Ok(()) } else { Err(otherwise()) }
-}
 
 struct EpochFacts {
     group: GroupId,

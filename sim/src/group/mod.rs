@@ -36,7 +36,7 @@ mod twin;
 use simurgh_kernel::{core, rehearsal};
 use simurgh_protocol::mistakes::SearchMistake;
 
-use crate::director::{Steps, direct};
+use crate::director::{Steps, direct, drills};
 use crate::options::{LastingFault, Scenario};
 use crate::world::SimWorld;
 pub(crate) use clients::DATABASE;
@@ -98,9 +98,10 @@ impl Steps for GroupSteps {
         let group = &self.group;
         let world = &group.world;
         ending::judge(group).await;
-        if procedures::follow(group).await {
-            ending::judge(group).await;
+        if !procedures::follow(group).await {
+            drills::demand(world, |random| ending::change_roles(group, random)).await;
         }
+        ending::judge(group).await;
         // A deposed primary seldom gets to answer a query, but the missing round trip always shows.
         let is_aimed = world.options.scenario == Scenario::Search(Some(SearchMistake::AnswerUnconfirmed));
         if world.findings().is_empty() && (is_aimed || world.options.seed.is_multiple_of(COST_COUNTED_ONE_IN)) {

@@ -12,10 +12,9 @@ use simurgh_system::facts::{Demoted, DiskFact, GroupFact, HistoryOffered, Purged
 
 use crate::options::Course;
 use crate::steering::moments;
+use crate::verdict::Verdict;
 use crate::world::{Finding, SimNode, SimWorld};
 use elections::Elections;
-
-type Verdict = Result<(), String>;
 
 /// Judges what the world's nodes testify from now on, unless a mistake is planted: that must show to the clients.
 pub fn watch(world: &SimWorld) {

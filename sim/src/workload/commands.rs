@@ -10,9 +10,10 @@ use crate::request::Request;
 use crate::swarm::marks;
 use crate::world::SimWorld;
 
-/// Whether the request could touch the keys that are judged.
+/// Whether the request could touch the keys or the libraries that are judged.
 fn is_destructive(request: &Request) -> bool {
-    marks::erases(request) || request.iter().any(|word| word.eq_ignore_ascii_case(b"swapdb"))
+    let has = |name: &[u8]| request.iter().any(|word| word.eq_ignore_ascii_case(name));
+    marks::erases(request) || has(b"swapdb") || has(b"function") && has(b"flush")
 }
 
 /// Runs one client until all faults have ended.

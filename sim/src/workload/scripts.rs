@@ -12,6 +12,7 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::bank::ACCOUNTS;
 use super::pause;
+use super::session::is_refusal;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::tally;
@@ -125,7 +126,8 @@ impl Teller {
     fn look_at_error(&self, reply: &Value) {
         let Value::Error(text) = reply else { return };
         let text = String::from_utf8_lossy(text);
-        if !USUAL_ERRORS.iter().any(|usual| text.contains(usual)) {
+        let is_refused = self.world.nodes.len() > 1 && is_refusal(reply);
+        if !is_refused && !USUAL_ERRORS.iter().any(|usual| text.contains(usual)) {
             self.world.find(Finding::Broken, format!("{}'s script ends with {text}", self.name));
         }
         if text.contains("Script killed") {

@@ -2,7 +2,7 @@
 
 use simurgh_protocol::config::ConfigKey;
 
-use super::kinds::{KINDS, Kind};
+use super::kinds::{COMMON_CHANGES, KINDS, Kind};
 use crate::options::TimelineOptions;
 use crate::random::SeededRandom;
 
@@ -11,7 +11,7 @@ const DATABASES: [u64; 3] = [0, 0, 13];
 /// The slots that migrations move.
 const TAGS: [&str; 3] = ["{append}", "{a}", "{b}"];
 /// A few elements stay packed, and many make a table. With an engine, knobs let either go over to pages.
-const SIZES: [u64; 4] = [3, 3, 24, 140];
+const SIZES: [u64; 4] = [3, 24, 140, 140];
 /// A time that no clock of a timeline reaches.
 const FAR_MS: u64 = 9_000_000_000_123;
 
@@ -74,13 +74,26 @@ impl Item {
         self.fill(&format!("DEBUG DIGEST-VALUE $;{};PEXPIRETIME $", self.kind.shows), 0, 0)
     }
 
+    /// A few commands that read it.
+    pub fn draw_reads(&self, random: &mut SeededRandom) -> Vec<String> {
+        (0..6).flat_map(|_| self.draw_one(self.kind.reads, 0, random)).collect()
+    }
+
+    fn draw_one(&self, alternatives: &str, state: usize, random: &mut SeededRandom) -> Vec<String> {
+        let count_max = *random.pick(&[2, 8, self.size]);
+        let (other, count) = (random.between(0, self.size).to_string(), random.between(1, count_max).to_string());
+        let template =
+            random.pick(&alternatives.split('|').collect::<Vec<_>>()).replace('!', &other).replace('%', &count);
+        self.fill(&template, state, random.between(1, self.size))
+    }
+
     /// The commands of a change, which makes the item anew unless it is known to be there.
     pub fn draw_change(&self, state: usize, random: &mut SeededRandom) -> Vec<String> {
         let mut commands = Vec::new();
         if self.is_made && self.expiry != Expiry::KeySoon && !random.chance(30) {
             for _ in 0..random.between(1, 3) {
-                let change = random.pick(self.kind.changes);
-                commands.extend(self.fill(change, state, random.between(1, self.size)));
+                let changes = if random.chance(10) { COMMON_CHANGES } else { self.kind.changes };
+                commands.extend(self.draw_one(changes, state, random));
             }
         } else {
             let (Kind { around: [first, last], adds: (command, words), .. }, elements) = (self.kind, 1..=self.size);
@@ -124,7 +137,8 @@ mod tests {
         let mut random = SeededRandom::of(1, "changes");
         for mut item in (0..40).flat_map(|seed| Item::draw_all(&TimelineOptions::draw(seed, Scenario::Mixed))) {
             for state in 0..8 {
-                for line in [item.draw_change(state, &mut random), item.shows()].concat() {
+                for line in [item.draw_change(state, &mut random), item.draw_reads(&mut random), item.shows()].concat()
+                {
                     let words = request::parse(&line);
                     assert!(request::spec(&words).is_some_and(|spec| check_arity(spec, words.len()).is_ok()), "{line}");
                 }

@@ -8,10 +8,12 @@
 //! | `kinds` | the commands that make and change each type |
 //! | `items` | draws the items of a timeline |
 //! | `record` | what the client has seen, and its judge |
+//! | `reference` | a server without an engine, whose replies must be the same |
 
 mod items;
 mod kinds;
 mod record;
+mod reference;
 
 use std::time::Duration;
 
@@ -25,9 +27,11 @@ use crate::swarm::plan::PASSWORD;
 use crate::world::SimWorld;
 use items::Item;
 pub use record::StockRecorder;
+use reference::Reference;
+pub use reference::{REFERENCE, has_reference};
 
 /// The longest pause between two turns.
-const PAUSE_MS_MAX: u64 = 400;
+const PAUSE_MS_MAX: u64 = 250;
 /// How often the last look at an item is tried. A cluster's first reply may be a redirect.
 const LAST_TRIES: usize = 20;
 
@@ -40,6 +44,7 @@ const DEFINITIONS: [&str; 2] = [
 struct Keeper {
     session: super::session::Session<StockRecorder>,
     items: Vec<Item>,
+    reference: Option<Reference>,
 }
 
 /// Runs the client until the world stops.
@@ -60,8 +65,12 @@ pub async fn run(world: SimWorld, recorder: StockRecorder) {
         match keeper.items.iter().position(|item| !item.is_made).filter(|_| !random.chance(8)) {
             Some(index) => keeper.change(index).await,
             None => {
-                let (index, is_look) = (random.index(keeper.items.len()), random.chance(2));
-                if is_look { keeper.look(index).await } else { keeper.change(index).await }
+                let index = random.index(keeper.items.len());
+                match random.below(3) {
+                    0 if keeper.is_compared(index) => keeper.read(index).await,
+                    0 | 1 => keeper.change(index).await,
+                    _ => keeper.look(index).await,
+                }
             }
         };
     }
@@ -70,6 +79,7 @@ pub async fn run(world: SimWorld, recorder: StockRecorder) {
 /// Looks at each item once more, when all faults have ended.
 pub async fn look(world: SimWorld, recorder: StockRecorder) {
     let mut keeper = Keeper::new(&world, &recorder, "last look at the stock");
+    keeper.reference = None;
     for index in (0..keeper.items.len()).filter(|index| recorder.has_item(*index)) {
         for _ in 0..LAST_TRIES {
             if keeper.session.connect().await.is_some() && keeper.look(index).await.is_some() {
@@ -85,7 +95,8 @@ impl Keeper {
         if world.options.course == Course::Swarm {
             session.client = session.client.greeting(&format!("AUTH default {PASSWORD}"));
         }
-        Self { session, items: Item::draw_all(&world.options) }
+        let reference = has_reference(&world.options).then(Reference::new);
+        Self { session, items: Item::draw_all(&world.options), reference }
     }
 
     /// The pauses grow once the items are made, so that a long timeline costs little more than a short one.
@@ -97,23 +108,47 @@ impl Keeper {
         self.session.pause().await && !is_over(&self.session.world)
     }
 
-    /// Runs commands in a transaction, followed by those that show the item. Returns the last command's reply and what those show.
-    async fn transact(&mut self, index: usize, commands: Vec<String>) -> Option<(Value, String)> {
+    /// Whether the reference has the item too.
+    fn is_compared(&self, index: usize) -> bool {
+        self.reference.is_some() && self.items[index].is_judged && !self.items[index].kind.reads.is_empty()
+    }
+
+    async fn compare(&mut self, index: usize, lines: &[String], replies: &[Value]) {
+        if self.is_compared(index)
+            && let Some(reference) = &mut self.reference
+        {
+            match reference.repeat(index, lines, replies).await {
+                Ok(is_in_step) => self.items[index].is_made &= is_in_step,
+                Err(what) => self.session.find(what),
+            }
+        }
+    }
+
+    /// Sends a pipeline in the item's database.
+    async fn send(&mut self, index: usize, lines: &[String]) -> Option<Vec<Value>> {
+        let select = format!("SELECT {}", self.items[index].database);
+        let requests: Vec<Request> = [&select].into_iter().chain(lines).map(|line| request::parse(line)).collect();
+        let mut replies = self.session.exchange(&requests).await?;
+        matches!(replies.remove(0), Value::Simple(_)).then_some(replies)
+    }
+
+    /// Reads the item's state, runs `commands` and shows the item, in one transaction. Returns that state and what was shown.
+    async fn transact(&mut self, index: usize, commands: Vec<String>) -> Option<(Option<usize>, String)> {
         let item = &self.items[index];
-        let lines =
-            [vec![format!("SELECT {}", item.database), "MULTI".into()], commands.clone(), item.shows()].concat();
-        let requests: Vec<Request> = lines.iter().map(String::as_str).chain(["EXEC"]).map(request::parse).collect();
-        let replies = self.session.exchange(&requests).await?;
-        let ([selected, .., Value::Array(results)], last) = (&replies[..], commands.len() - 1) else { return None };
-        let shown = results.get(last + 1..)?;
+        let (last, lines) =
+            (commands.len(), [vec![format!("GET {}", item.state_key())], commands, item.shows()].concat());
+        let queued = [&["MULTI".to_owned()], &lines[..], &["EXEC".to_owned()]].concat();
+        let Value::Array(results) = self.send(index, &queued).await?.pop()? else { return None };
         let has_failed = |reply: &Value| matches!(reply, Value::Error(_)) && !text(reply).starts_with("NOGROUP");
-        if has_failed(selected) || results[last..].iter().any(has_failed) {
+        if results.get(last..)?.iter().any(has_failed) {
             return None;
         }
+        self.items[index].is_made |= last > 0;
+        self.compare(index, &lines, &results).await;
         // MIGRATE sends the time that a key has left, as in Redis. So the moment of its expiry, which is shown last, moves.
-        let has_moved = self.session.world.has_open_slot_since(0);
-        let shown = shown.iter().take(shown.len() - usize::from(has_moved)).map(|reply| format!("{reply:?}"));
-        Some((results[last].clone(), shown.collect::<Vec<_>>().join(" ")))
+        let end = results.len() - usize::from(self.session.world.has_open_slot_since(0));
+        let shown: Vec<String> = results[last + 1..end].iter().map(|reply| format!("{reply:?}")).collect();
+        Some((number(&results[0]).map(|state| state as usize), shown.join(" ")))
     }
 
     async fn change(&mut self, index: usize) -> Option<()> {
@@ -122,21 +157,29 @@ impl Keeper {
         let mut commands = item.draw_change(state, &mut self.session.random);
         commands.push(format!("SET {} {state}", item.state_key()));
         let (_, shown) = self.transact(index, commands).await?;
-        self.items[index].is_made = true;
         self.session.recorder.end_change(state, shown);
         Some(())
     }
 
     async fn look(&mut self, index: usize) -> Option<()> {
         let invoked_ns = time::monotonic_ns();
-        let (state, shown) = self.transact(index, vec![format!("GET {}", self.items[index].state_key())]).await?;
-        let (state, item) = (number(&state).map(|state| state as usize), &mut self.items[index]);
+        let (state, shown) = self.transact(index, Vec::new()).await?;
+        let item = &mut self.items[index];
         item.is_made &= state.is_some();
         if item.is_judged
             && let Err(what) = self.session.recorder.see((index, item), state, &shown, invoked_ns)
         {
             self.session.find(what);
         }
+        Some(())
+    }
+
+    /// Reads outside a transaction, so that each command finds its pages by itself.
+    async fn read(&mut self, index: usize) -> Option<()> {
+        let state = vec![format!("GET {}", self.items[index].state_key())];
+        let lines = [state.clone(), self.items[index].draw_reads(&mut self.session.random), state].concat();
+        let replies = self.send(index, &lines).await.filter(|replies| replies.first() == replies.last())?;
+        self.compare(index, &lines, &replies).await;
         Some(())
     }
 }

@@ -1,0 +1,151 @@
+//! Under faults almost any request may fail, so a feature that never works would break no promise. A *drill* uses a feature once
+//! all faults have ended, and demands that it works.
+
+use std::time::Duration;
+
+use simurgh_kernel::time;
+use simurgh_protocol::resp::decode::Value;
+
+use crate::audit::{self, Way};
+use crate::client::{SimClient, number, text, try_ask};
+use crate::random::SeededRandom;
+use crate::request;
+use crate::verdict::{Verdict, require};
+use crate::world::{Finding, SimNode, SimWorld};
+
+/// A pause, a restart or the time-out of a silent link may outlast the healing. They are over before the last attempt.
+const ATTEMPTS: u32 = 3;
+const RETRY: Duration = Duration::from_secs(6);
+const PATIENCE_MS: u64 = 1000;
+/// No workload uses this database.
+const DATABASE: u64 = 4;
+
+/// What makes the key `$`, a command that waits `#` seconds for it, and one that brings three items.
+const WAITS: [[&str; 3]; 7] = [
+    ["SET $ text;DEL $", "BLPOP $ #", "RPUSH $ item0 item1 item2"],
+    ["PING", "BRPOP $:none $ #", "LPUSH $:new item0 item1 item2;RENAME $:new $"],
+    ["PING", "BLMOVE $ $:to LEFT RIGHT #", "MULTI;RPUSH $ item0;RPUSH $ item1 item2;EXEC"],
+    ["PING", "BLMPOP # 1 $ LEFT", "EVAL return(redis.call('RPUSH',KEYS[1],'item0','item1','item2')) 1 $"],
+    ["RPUSH $ text;DEL $", "BZPOPMIN $ #", "ZADD $ 1 item0 2 item1 3 item2"],
+    ["PING", "BZMPOP # 2 $:none $ MAX", "ZADD $ 3 item0 2 item1 1 item2"],
+    ["PING", "XREAD BLOCK #000 STREAMS $ 0", "XADD $ * item0 item1 item2 x"],
+];
+
+/// Waits until `is_done`. Returns false if that takes longer than `patience_ms`.
+pub async fn within(patience_ms: u64, is_done: impl Fn() -> bool) -> bool {
+    for _ in (0..patience_ms / 10).take_while(|_| !is_done()) {
+        time::sleep(Duration::from_millis(10)).await;
+    }
+    is_done()
+}
+
+/// Runs a drill, in a timeline without a planted mistake.
+pub async fn demand<F: Future<Output = Verdict>>(world: &SimWorld, drill: impl Fn(SeededRandom) -> F) {
+    for attempt in (1..=ATTEMPTS).take_while(|_| world.options.scenario.is_sound() && world.findings().is_empty()) {
+        // Each attempt draws the same, so that another case cannot pass for the one that has failed.
+        let Err(what) = drill(SeededRandom::of(world.options.seed, "drill")).await else { return };
+        world.trace.note("drill", &what);
+        if attempt == ATTEMPTS {
+            return world.find(Finding::Stuck, format!("although all faults have ended, {what}"));
+        }
+        time::sleep(RETRY).await;
+    }
+}
+
+/// The drills of every topology.
+pub async fn run(world: SimWorld) {
+    demand(&world, |random| serve_waiters(&world, random)).await;
+    demand(&world, |_| replicate(&world)).await;
+    demand(&world, |random| rewrite_files(&world, random)).await;
+}
+
+/// A client of the primary that has the slot of `{a}`.
+async fn owner(world: &SimWorld) -> SimClient {
+    let mut client = world.strict_client_in(DATABASE);
+    for _ in 0..world.nodes.len() {
+        if try_ask(&mut client, "SET {a}drill 0", PATIENCE_MS).await.is_some() {
+            break;
+        }
+    }
+    client
+}
+
+/// Four clients wait, and one of them leaves. The others get the items in their order. A later wait ends after its time.
+async fn serve_waiters(world: &SimWorld, mut random: SeededRandom) -> Verdict {
+    let key = format!("{{a}}drill:{}", time::monotonic_ns());
+    let [decoy, wait, feed] = random.pick(&WAITS).map(|template| template.replace('$', &key));
+    let (mut feeder, mut waiters) = (owner(world).await, Vec::new());
+    for _ in 0..4 {
+        let mut waiter = owner(world).await;
+        waiter.send_all(&[request::parse(&wait.replace('#', "9"))]).await.map_err(|error| error.to_string())?;
+        time::sleep(Duration::from_millis(30)).await;
+        waiters.push(waiter);
+    }
+    waiters.remove(random.index(4)).disconnect();
+    time::sleep(Duration::from_millis(50)).await;
+    try_ask(&mut feeder, &format!("{decoy};{feed}"), PATIENCE_MS).await;
+    for (place, waiter) in waiters.iter_mut().enumerate() {
+        let reply = format!("{:?}", time::timeout(Duration::from_millis(PATIENCE_MS), waiter.receive()).await);
+        require(reply.contains(&format!("item{place}")), || format!("waiter {place} of {wait} gets {reply}"))?;
+    }
+    let began_ns = time::monotonic_ns();
+    let wait = wait.replace("#000", "200").replace('#', "0.2").replace(&key, "{a}drill:never");
+    let reply = try_ask(&mut feeder, &wait, 400).await;
+    let ms = (time::monotonic_ns() - began_ns) / 1_000_000;
+    // The node's clock may drift.
+    require(reply == Some(Value::Null) && ms >= 190, || format!("{wait} gives {reply:?} after {ms} ms"))
+}
+
+/// WAIT and WAITAOF count all that they can, and every replica shows the write to its own clients.
+async fn replicate(world: &SimWorld) -> Verdict {
+    let (mut client, value) = (owner(world).await, time::monotonic_ns().to_string());
+    let primary = world.nodes[client.node()].server().ok_or("the primary is down")?.status();
+    let info = try_ask(&mut client, &format!("SET {{a}}drill {value};INFO replication"), PATIENCE_MS).await;
+    let replicas = info.map_or(0, |info| text(&info).matches("state=online").count());
+    let counted = try_ask(&mut client, &format!("WAIT {replicas} 0"), PATIENCE_MS).await;
+    require(counted.as_ref().and_then(number) == Some(replicas as i64), || {
+        format!("WAIT {replicas} gives {counted:?}")
+    })?;
+    if primary.has_aof {
+        try_ask(&mut client, "WAITAOF 1 0 0", 3 * PATIENCE_MS).await.ok_or("WAITAOF does not end")?;
+    }
+    time::sleep(Duration::from_millis(300)).await;
+    for node in world.nodes.iter().filter(|node| node.server().is_some_and(|it| it.status().id == primary.id)) {
+        let shown = try_ask(&mut SimClient::of(node.index).in_database(DATABASE), "READONLY;GET {a}drill", 300).await;
+        require(shown.as_ref().map(text) == Some(value.clone()), || format!("node {} shows {shown:?}", node.index))?;
+    }
+    Ok(())
+}
+
+/// A rewrite and a snapshot end well, leave no temporary file, and load to the node's data.
+async fn rewrite_files(world: &SimWorld, mut random: SeededRandom) -> Verdict {
+    let primary = owner(world).await.node();
+    let has_data = |node: &&SimNode| node.server().is_some_and(|it| it.status().is_link_up) || node.index == primary;
+    let node = *random.pick(&world.nodes.iter().filter(has_data).collect::<Vec<_>>());
+    let mut client = SimClient::of(node.index);
+    audit::judge_files(world, node).await;
+    for (command, job) in [("BGREWRITEAOF", "aof_last_bgrewrite"), ("BGSAVE", "rdb_last_bgsave")] {
+        let (reply, mut info) = (try_ask(&mut client, command, PATIENCE_MS).await, String::new());
+        for _ in 0..500 {
+            time::sleep(Duration::from_millis(20)).await;
+            info = try_ask(&mut client, "INFO persistence", PATIENCE_MS).await.as_ref().map(text).unwrap_or_default();
+            if !info.contains("_in_progress:1") && !info.contains("_scheduled:1") {
+                break;
+            }
+        }
+        let is_done = info.contains(&format!("{job}_status:ok")) && !info.contains("_in_progress:1");
+        require(is_done && matches!(reply, Some(Value::Simple(_))), || format!("{command} gives {reply:?}: {info}"))?;
+    }
+    audit::judge_files(world, node).await;
+    let (files, server) = (audit::files_of(&node.platter), node.server().ok_or("a node is down")?);
+    let leftover = files.iter().find(|(path, _)| path.contains("temp-"));
+    require(leftover.is_none(), || format!("{:?} stays", leftover.map(|(path, _)| path)))?;
+    let (settings, is_passing) = (server.configuration.current().settings.clone(), audit::has_passing_index(&server));
+    drop(server);
+    let both = audit::read_patiently(node).await.zip(audit::load(world, &files, &settings, false).await);
+    let now_ms = Some(world.server_clock().latest_ms.max(time::wall_ms()) + 1);
+    let difference = both.and_then(|(held, loaded)| held.difference_from_copy(&loaded, Way::Snapshot, now_ms));
+    require(difference.is_none() || is_passing, || {
+        format!("node {} and its snapshot differ: {difference:?}", node.index)
+    })
+}
