@@ -233,12 +233,9 @@ impl LocalNode {
             Some(peer) => peer.beacon.node.address == *address,
             None => !self.membership.is_contact(node),
         };
-        let nodes = self.map().into_iter().filter(|_| self.relocation.count() > 0).flat_map(|map| &map.nodes);
-        let unlisted = nodes.filter(|(node, entry)| {
-            entry.address.host != UNKNOWN_HOST
-                && !self.settings.peers.contains(&entry.address)
-                && self.relocation.needs_confirmation(**node)
-        });
+        let nodes = self.map().into_iter().filter(|_| self.relocation.needs_confirmation()).flat_map(|map| &map.nodes);
+        let unlisted = nodes
+            .filter(|(_, entry)| entry.address.host != UNKNOWN_HOST && !self.settings.peers.contains(&entry.address));
         let untold = unlisted.filter(|(node, entry)| !is_told(**node, &entry.address));
         let addresses = untold.map(|(_, entry)| entry.address.clone()).collect();
         self.relocation.set_unconfirmed(addresses);

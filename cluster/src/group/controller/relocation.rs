@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
 pub(super) struct Relocation {
-    /// The addresses of the saved map, and whose they were.
+    /// The addresses of the saved map, and whose they were. Of two nodes with one address, only one is here.
     saved: BTreeMap<NodeAddress, NodeId>,
     /// Those of them that `group-peers` lacks.
     left_behind: BTreeSet<NodeAddress>,
@@ -24,7 +24,7 @@ pub(super) struct Relocation {
     /// `group-peers` is long enough to have every node of that map.
     is_list_whole: bool,
     /// Unlisted addresses that the map has given its nodes since, and that those nodes have not told this one. The copied log may have
-    /// had a move of the original that was not applied yet.
+    /// had a move or a new node of the original that was not applied yet.
     unconfirmed: BTreeSet<NodeAddress>,
 }
 
@@ -42,9 +42,10 @@ impl Relocation {
         Self { saved, left_behind, own, is_list_whole, unconfirmed: BTreeSet::new() }
     }
 
-    /// Whether an unlisted address that the map has for `node` counts only once that node has told it.
-    pub fn needs_confirmation(&self, node: NodeId) -> bool {
-        self.is_list_whole && !self.left_behind.is_empty() && self.saved.values().any(|known| *known == node)
+    /// Whether an unlisted address of the map counts only once its node has told it. That holds for every node, because the copied log
+    /// may give an address to any, whatever the saved map says about it.
+    pub fn needs_confirmation(&self) -> bool {
+        self.is_list_whole && !self.left_behind.is_empty()
     }
 
     pub fn set_unconfirmed(&mut self, addresses: BTreeSet<NodeAddress>) {
