@@ -15,7 +15,6 @@ mod parts;
 pub mod presets;
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 
@@ -313,39 +312,6 @@ impl TimelineOptions {
     pub fn disk_ns(&self) -> u64 {
         let steps = if self.has_workload("rewriter") { 15 } else { 3 };
         if self.faults.stall_one_in > 0 { steps * 1_000_000 * self.faults.stall_ms_max } else { 0 }
-    }
-}
-
-impl fmt::Display for TimelineOptions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "seed {} scenario {} course {:?} added {:?} nodes {} steps {} knobs {} database {} quick disk {} blocking disk {} appendfsync {} clients {:?} crashes {:?} life_ms_max {} threads {} shards {} {:?} {:?} {:?} {:?}",
-            self.seed,
-            self.scenario,
-            self.course,
-            self.added,
-            self.nodes,
-            self.steps,
-            self.has_knobs,
-            self.database,
-            self.is_disk_quick,
-            self.is_disk_blocking,
-            self.mode.word(),
-            self.clients,
-            self.crashes,
-            self.life_ms_max,
-            self.threads,
-            self.shards,
-            self.faults,
-            self.network,
-            self.trouble,
-            self.busy
-        )?;
-        if let Some(fault) = self.lasting {
-            write!(f, " lasting {fault}")?;
-        }
-        if self.course == Course::Swarm { write!(f, " {:?}", self.swarm) } else { Ok(()) }
     }
 }
 

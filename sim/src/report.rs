@@ -10,7 +10,7 @@ use crate::group::orders;
 use crate::options::Scenario;
 use crate::runner::{TALLY, TimelineResult};
 use crate::swarm::reach;
-use crate::tally::{TimelineTally, marks_of};
+use crate::tally::{CLASSES, TimelineTally, marks_of};
 
 pub struct CampaignReport {
     progress: CampaignProgress,
@@ -29,7 +29,7 @@ impl CampaignReport {
     pub fn note(&mut self, plan: &CampaignPlan, seed: u64, output: &Output) {
         let ending = ending_of(output);
         self.progress.step(ending.is_failure());
-        let mut tally: Option<TimelineTally> = printed(output, TALLY).and_then(|line| line.parse().ok());
+        let mut tally: Option<TimelineTally> = printed(output, TALLY).and_then(|line| serde_json::from_str(&line).ok());
         tally.iter_mut().for_each(|tally| self.pairs.take_from(tally));
         self.coverage.note(tally.as_ref());
         if ending.is_failure() {
@@ -41,9 +41,10 @@ impl CampaignReport {
     /// Prints what the campaign has reached. It fails for what it had to reach and has not.
     pub fn print_reach(&mut self, plan: &CampaignPlan) {
         let (coverage, sum) = (&self.coverage, &self.coverage.sum);
-        println!("timelines that each class of faults struck: {}\n{}", coverage.classes(), coverage.missed());
-        for point in marks_of(plan.scenario).into_iter().filter(|_| plan.counts_points) {
-            println!("{:>6} timelines: {point}", coverage.point(point));
+        println!("timelines that each class of faults struck: {}", coverage.classes());
+        let points = marks_of(plan.scenario).into_iter().map(|point| (point, point));
+        for (name, text) in CLASSES.into_iter().chain(points).filter(|_| plan.counts_points) {
+            println!("{:>6} timelines: {text}", coverage.count(name));
         }
         println!("marks that never came: {:?}", coverage.missing_marks(plan.scenario));
         let mut has_missed = plan.with.is_empty() && plan.without.is_empty() && coverage.fails_on_marks(plan.scenario);

@@ -33,13 +33,13 @@ pub const MOMENTS: &str = "moments ";
 /// Far more turns of tasks than a timeline without a finding takes.
 const TURNS_MAX: u64 = 4_000_000;
 
-/// How a timeline ends, the gravest last.
+/// How a timeline ends, with its exit code. The gravest is the last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimelineResult {
     /// Nothing was found.
-    Passed,
+    Passed = 0,
     /// A promise was broken.
-    Broken,
+    Broken = 10,
     /// Progress stopped.
     Stuck,
     /// Something panicked.
@@ -56,23 +56,15 @@ impl TimelineResult {
 
     /// The exit code.
     pub fn code(self) -> u8 {
-        match self {
-            TimelineResult::Passed => 0,
-            TimelineResult::Broken => 10,
-            TimelineResult::Stuck => 11,
-            TimelineResult::Crashed => 12,
-            TimelineResult::Divergent => 13,
-        }
+        self as u8
     }
 
     /// The result that an exit code stands for.
     pub fn of_code(code: Option<i32>) -> Self {
-        match code {
-            Some(0) => TimelineResult::Passed,
-            Some(10) => TimelineResult::Broken,
-            Some(11) => TimelineResult::Stuck,
-            Some(_) | None => TimelineResult::Crashed,
-        }
+        [Self::Passed, Self::Broken, Self::Stuck]
+            .into_iter()
+            .find(|it| Some(*it as i32) == code)
+            .unwrap_or(Self::Crashed)
     }
 }
 
@@ -86,8 +78,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     let errors = Errors::default();
     errors.catch(print);
     let (options, scenario) = (plan.options(seed)?, plan.scenario);
-    println!("{options}");
-    println!("{:?}", options.chances);
+    println!("{options:?}");
     options.chances.put_in_force(seed);
     threads::limit_turns(TURNS_MAX);
     if options.has_knobs {
@@ -123,7 +114,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     for (finding, what) in &findings {
         println!("{finding:?}: {what}");
     }
-    println!("{TALLY}{}", tally_of(lasted_ms));
+    println!("{TALLY}{}", serde_json::to_string(&tally_of(lasted_ms))?);
     println!("{MOMENTS}{}", moments.join("|"));
     println!("{} turns of tasks", threads::turns());
     println!("hash {:032x} of {} events", trace.hash(), trace.count());
@@ -231,8 +222,12 @@ struct LogMoments {
 
 impl<S: Subscriber> Layer<S> for LogMoments {
     fn event_enabled(&self, event: &Event<'_>, _: LayerContext<'_, S>) -> bool {
-        moments::come(event.metadata().name());
-        self.print || *event.metadata().level() <= Level::WARN
+        let (name, is_warning) = (event.metadata().name(), *event.metadata().level() <= Level::WARN);
+        moments::come(name);
+        if is_warning {
+            moments::warn(name);
+        }
+        self.print || is_warning
     }
 }
 

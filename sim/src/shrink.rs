@@ -24,7 +24,7 @@ pub fn shrink(seed: u64, mut plan: CampaignPlan) -> anyhow::Result<TimelineResul
     };
     remove_parts(seed, &mut plan, |plan| Ok(plan.options(seed)?.parts()), still_fails)?;
     println!("{tries} timelines tried; what is left:");
-    println!("    {}", plan.options(seed)?);
+    println!("    {:?}", plan.options(seed)?);
     let output = plan.one(seed)?;
     for line in String::from_utf8_lossy(&output.stdout).lines().skip(1) {
         println!("    {}", line.chars().take(1000).collect::<String>());

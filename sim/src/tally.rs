@@ -3,9 +3,8 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::fmt;
-use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
 use simurgh_protocol::marks::Mark;
 
 use crate::options::Scenario;
@@ -127,7 +126,7 @@ const SERIES_POINTS: [&str; 5] = [
 const MIXED_POINTS: [&str; 2] = ["a group has changed its secret", "a procedure met faults"];
 
 /// Everything counted.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct TimelineTally {
     /// How often each class of faults struck while an operation was under way.
     pub fired: BTreeMap<String, u64>,
@@ -148,23 +147,12 @@ pub struct TimelineTally {
 }
 
 impl TimelineTally {
-    fn numbers(&self) -> [(&'static str, u64); 5] {
-        self.clone().numbers_mut().map(|(name, number)| (name, *number))
-    }
-
-    fn numbers_mut(&mut self) -> [(&'static str, &mut u64); 5] {
-        [
-            ("operations", &mut self.operations),
-            ("linearized", &mut self.linearized),
-            ("serialized", &mut self.serialized),
-            ("searched", &mut self.searched),
-            ("lasted", &mut self.lasted_ms),
-        ]
-    }
-
     /// Adds what one timeline has counted.
     pub fn add(&mut self, tally: &Self) {
-        self.numbers_mut().into_iter().zip(tally.numbers()).for_each(|((_, into), (_, from))| *into += from);
+        self.operations += tally.operations;
+        self.linearized += tally.linearized;
+        self.serialized += tally.serialized;
+        self.searched += tally.searched;
         let counts = [&mut self.fired, &mut self.reached, &mut self.used];
         for (into, from) in counts.into_iter().zip([&tally.fired, &tally.reached, &tally.used]) {
             from.iter().for_each(|(name, count)| *into.entry(name.clone()).or_default() += count);
@@ -273,71 +261,9 @@ pub fn marks_of(scenario: Scenario) -> Vec<&'static str> {
     }
 }
 
-/// One line, which reads back.
-impl fmt::Display for TimelineTally {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let numbers = self.numbers().map(|(name, number)| format!("{name} {number}"));
-        f.write_str(&numbers.join(" "))?;
-        for (marker, counts) in [('!', &self.fired), ('@', &self.reached), ('+', &self.used)] {
-            for (name, count) in counts {
-                write!(f, "; {marker}{name} = {count}")?;
-            }
-        }
-        Ok(())
-    }
-}
-
-impl FromStr for TimelineTally {
-    type Err = ();
-
-    fn from_str(line: &str) -> Result<Self, ()> {
-        let mut parts = line.split("; ");
-        let words: Vec<&str> = parts.next().ok_or(())?.split(' ').collect();
-        let number = |text: &str| text.parse().map_err(|_| ());
-        let mut tally = Self::default();
-        if words.len() != 2 * tally.numbers_mut().len() {
-            return Err(());
-        }
-        for ((name, into), words) in tally.numbers_mut().into_iter().zip(words.chunks(2)) {
-            if words[0] != name {
-                return Err(());
-            }
-            *into = number(words[1])?;
-        }
-        for part in parts {
-            let (name, count) = part.rsplit_once(" = ").ok_or(())?;
-            let counts = match name.chars().next() {
-                Some('!') => &mut tally.fired,
-                Some('+') => &mut tally.used,
-                _ => &mut tally.reached,
-            };
-            counts.insert(name.get(1..).ok_or(())?.into(), number(count)?);
-        }
-        Ok(tally)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_tally_reads_back_as_written() {
-        let counts = |name: &str| BTreeMap::from([(name.to_owned(), 3)]);
-        let (fired, reached) = (counts("N9-reset"), counts("a crash inside recovery"));
-        let tally = TimelineTally {
-            fired,
-            reached,
-            used: counts("client|list"),
-            operations: 7,
-            linearized: 5,
-            serialized: 4,
-            searched: 7,
-            lasted_ms: 60,
-        };
-        assert_eq!(tally.to_string().parse(), Ok(tally));
-        assert_eq!("nonsense".parse::<TimelineTally>(), Err(()));
-    }
 
     #[test]
     fn a_fault_counts_only_while_an_operation_is_under_way() {

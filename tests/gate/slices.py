@@ -112,7 +112,7 @@ def simulator(plan: Plan) -> Iterator[Stage]:
 def mistakes(plan: Plan) -> Iterator[Stage]:
     """Whether the simulator and the stress run find what was planted for them."""
     for scenario in "node", "replication", "group", "cluster", "engine":
-        search = f"{SIMULATOR} mutants 0..{plan.amount(400, 5000)} --scenario {scenario}"
+        search = f"{SIMULATOR} mutants 0..{plan.amount(2000, 5000)} --scenario {scenario}"
         yield simulating(f"{scenario}-mistakes", search, about="/mistakes /judge")
     planted = partial(serving, needs=("build-planted",), width=ALONE, about="/stress/")
     rare = plan.amount("", "tests/stress/planted --no-build --seconds 7200 write-after-kill\n")

@@ -12,6 +12,7 @@ use simurgh_store::shard::eviction::{is_eviction_off, least_stock};
 use simurgh_store::stats::command_log::CommandLogKind;
 use simurgh_system::Node;
 
+use crate::verdict::{Verdict, require};
 use crate::{busy, tally};
 
 /// One missed chance proves nothing: a request or a round of the timer may have begun under an earlier limit.
@@ -62,17 +63,24 @@ struct Excess {
     rounds: u64,
 }
 
-/// The audit of one life of a node.
+/// The audit of one node.
 #[derive(Default)]
 pub struct LimitAudit {
-    generation: u64,
+    /// The life of the node, and the version of its configuration.
+    generation: (String, u64),
     by_row: BTreeMap<usize, Excess>,
 }
 
 impl LimitAudit {
     /// Looks at every limit once. Returns the first one that the node does not keep.
-    pub fn judge(&mut self, node: &Node, now_ns: u64) -> Result<(), String> {
+    pub fn judge(&mut self, node: &Node, now_ns: u64) -> Verdict {
         let mut earlier = std::mem::take(&mut self.by_row);
+        earlier.retain(|_, _| self.generation.0 == node.process.run_id);
+        let figures = node.store.memory.figures();
+        if figures.evicted_keys > 0 {
+            tally::reach("keys were evicted");
+        }
+        require(figures.unused_bytes_max == 0, || format!("it is out of memory with room left: {figures:?}"))?;
         if node.store.shutdown.is_asked() || node.debug.cron_paused.load(Relaxed) {
             return Ok(());
         }
@@ -80,8 +88,8 @@ impl LimitAudit {
         let live = node.configuration.current();
         let rounds = rounds(node);
         // A limit may have been raised and lowered again between two looks.
-        let is_unchanged = self.generation == node.configuration.generation();
-        self.generation = node.configuration.generation();
+        let is_unchanged = self.generation.1 == node.configuration.generation();
+        self.generation = (node.process.run_id.clone(), node.configuration.generation());
         for (row, (key, grace_ms, read)) in ROWS.iter().enumerate() {
             let Some(usage) = read(node, &live.config) else { continue };
             let Usage { used, limit, slack, case, chances } = usage;

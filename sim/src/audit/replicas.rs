@@ -36,7 +36,7 @@ pub async fn watch(world: SimWorld) {
     while !world.is_stopping() {
         time::sleep(Duration::from_millis(random.between(1, if is_swarm { 6 } else { 600 }))).await;
         let servers = world.nodes.iter().filter_map(|node| node.server().map(|server| (node, server.status(), server)));
-        let servers: Vec<_> = servers.filter(|(_, status, _)| status.has_backlog).collect();
+        let servers: Vec<_> = servers.collect();
         primaries_ids.extend(servers.iter().filter(|it| !it.1.is_replica).map(|it| it.1.id.clone()));
         primaries_ids.extend(offered_ids.try_iter());
         for (node, status, server) in &servers {
@@ -48,7 +48,8 @@ pub async fn watch(world: SimWorld) {
             let has_peer = servers.iter().filter(|it| (&it.1.id, it.1.offset) == (&place.0, place.1)).count() > 1;
             // A replica is also read again at the same offset now and then, because it must not change by itself.
             let is_due = last_places[node.index].as_ref() != Some(&place) || status.is_replica && random.chance(4);
-            let Some((_, contents)) = (is_due && (is_swarm || has_peer)).then(|| Contents::read(server)).flatten()
+            let Some((_, contents)) =
+                (status.has_backlog && is_due && (is_swarm || has_peer)).then(|| Contents::read(server)).flatten()
             else {
                 continue;
             };

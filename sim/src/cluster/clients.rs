@@ -52,19 +52,10 @@ async fn use_journal(cluster: Arc<SimCluster>, tag: usize, appends: bool, mut ra
         count += 1;
         let (entry, least) = (format!("{count},"), cluster.state().journals[tag].length());
         let request = if appends { format!("APPEND {key} {entry}") } else { format!("GET {key}") };
-        let (bytes, end) = match ask_owner(&cluster, &mut client, &request).await {
-            Some(Value::Integer(length)) => (entry.into_bytes(), length as usize),
-            Some(Value::Bulk(text)) => (text.clone(), text.len()),
-            Some(Value::Null) => (Vec::new(), 0),
-            _ => continue,
-        };
-        cluster.nodes.world.trace.note("journal", format_args!("{request} is answered with {end} bytes"));
-        let learned = cluster.state().journals[tag].learn(&bytes, end);
-        if let Err(what) = learned {
-            cluster.nodes.find(format!("I16: {key}: {what}"));
-        } else if end < least {
-            cluster.nodes.find(format!("I16: {request} is answered with {end} bytes, although {least} were known"));
-        }
+        let reply = ask_owner(&cluster, &mut client, &request).await;
+        cluster.nodes.world.trace.note("journal", format_args!("{request} gives {:.40}", format!("{reply:?}")));
+        let heard = cluster.state().journals[tag].hear(reply, &entry, least);
+        heard.err().into_iter().for_each(|what| cluster.nodes.find(format!("I16: {request}: {what}")));
     }
 }
 

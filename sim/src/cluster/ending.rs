@@ -66,13 +66,9 @@ async fn look_at_tag(cluster: &SimCluster, tag: usize, client: &mut SimClient) -
         ask(client, &format!("RPUSH {} item", key_of(tag, "queue"))).await?;
     }
     let (key, least) = (key_of(tag, "journal"), cluster.state().journals[tag].length());
-    let journal = if let Value::Bulk(text) = ask(client, &format!("GET {key}")).await? { text } else { Vec::new() };
-    let learned = cluster.state().journals[tag].learn(&journal, journal.len());
-    if learned.is_err() || journal.len() < least {
-        cluster
-            .nodes
-            .find(format!("I16: {key} ends with {} bytes, and {least} were known: {learned:?}", journal.len()));
-    }
+    let reply = ask(client, &format!("GET {key}")).await?;
+    let heard = cluster.state().journals[tag].hear(Some(reply), "", least);
+    heard.err().into_iter().for_each(|what| cluster.nodes.find(format!("I16: {key} in the end: {what}")));
     Ok(())
 }
 

@@ -84,7 +84,10 @@ impl Steps for ClusterSteps {
 
     async fn finish(&mut self) {
         ending::judge(&self.cluster).await;
-        drills::demand(&self.world, |random| Self { random, ..Self::new(self.cluster.clone()) }.move_calmly()).await;
+        drills::demand(&self.world, |random| {
+            drills::quietly(Self { random, ..Self::new(self.cluster.clone()) }.move_calmly())
+        })
+        .await;
         ending::judge(&self.cluster).await;
         if procedures::follow(&self.cluster.nodes).await {
             ending::judge(&self.cluster).await;
@@ -150,13 +153,16 @@ impl ClusterSteps {
         slots.ranges().map(|(first, last)| format!("{first} {last}")).collect::<Vec<_>>().join(" ")
     }
 
-    /// A drill: a migration succeeds.
+    /// A drill: a migration succeeds while the workloads write.
     async fn move_calmly(mut self) -> Verdict {
         let Some(planned) = self.plan() else { return Ok(()) };
+        self.faults.work(20).await;
         self.order_migration(&planned);
         let has_moved =
             || self.cluster.state().map.as_ref().and_then(|map| map.owner_of(planned.slot)) == Some(planned.groups.1);
-        require(drills::within(5000, has_moved).await, || format!("slot {} does not migrate", planned.slot))
+        let is_moved = drills::within(5000, has_moved).await;
+        self.world.set_resting(true);
+        require(is_moved, || format!("slot {} does not migrate", planned.slot))
     }
 
     fn order_migration(&mut self, planned: &Move) {

@@ -4,12 +4,16 @@
 use std::time::Duration;
 
 use simurgh_kernel::time;
+use simurgh_protocol::marks::Mark;
+use simurgh_protocol::mistakes::NodeMistake;
 use simurgh_protocol::resp::decode::Value;
 
 use crate::audit::{self, Way};
 use crate::client::{SimClient, number, text, try_ask};
+use crate::options::Scenario;
 use crate::random::SeededRandom;
 use crate::request;
+use crate::steering::moments;
 use crate::verdict::{Verdict, require};
 use crate::world::{Finding, SimNode, SimWorld};
 
@@ -19,6 +23,9 @@ const RETRY: Duration = Duration::from_secs(6);
 const PATIENCE_MS: u64 = 1000;
 /// No workload uses this database.
 const DATABASE: u64 = 4;
+
+const QUESTIONS: &str = "ROLE;CLIENT LIST;GROUP STATUS;CLUSTER SHARDS;CLUSTER SLOTS;CLUSTER LINKS;CLUSTER OVERVIEW;\
+                         CLUSTER GETSLOTMIGRATIONS;CLUSTER MIGRATION STATUS ALL;SENTINEL MASTERS;SENTINEL REPLICAS mymaster";
 
 /// What makes the key `$`, a command that waits `#` seconds for it, and one that brings three items.
 const WAITS: [[&str; 3]; 7] = [
@@ -39,9 +46,12 @@ pub async fn within(patience_ms: u64, is_done: impl Fn() -> bool) -> bool {
     is_done()
 }
 
-/// Runs a drill, in a timeline without a planted mistake.
+/// Runs a drill, unless a planted mistake is meant for another judge.
 pub async fn demand<F: Future<Output = Verdict>>(world: &SimWorld, drill: impl Fn(SeededRandom) -> F) {
-    for attempt in (1..=ATTEMPTS).take_while(|_| world.options.scenario.is_sound() && world.findings().is_empty()) {
+    let scenario = world.options.scenario;
+    let is_wanted = scenario.is_sound() || scenario == Scenario::Mutant(NodeMistake::ForgottenWaiter);
+    Mark::inject_by(|_| false);
+    for attempt in (1..=ATTEMPTS).take_while(|_| is_wanted && world.findings().is_empty()) {
         // Each attempt draws the same, so that another case cannot pass for the one that has failed.
         let Err(what) = drill(SeededRandom::of(world.options.seed, "drill")).await else { return };
         world.trace.note("drill", &what);
@@ -52,11 +62,18 @@ pub async fn demand<F: Future<Output = Verdict>>(world: &SimWorld, drill: impl F
     }
 }
 
+/// Fails too if a node logs a warning meanwhile.
+pub async fn quietly(drill: impl Future<Output = Verdict>) -> Verdict {
+    moments::take_warning();
+    drill.await?;
+    moments::take_warning().map_or(Ok(()), |place| Err(format!("a node logs the warning of {place}")))
+}
+
 /// The drills of every topology.
 pub async fn run(world: SimWorld) {
-    demand(&world, |random| serve_waiters(&world, random)).await;
-    demand(&world, |_| replicate(&world)).await;
-    demand(&world, |random| rewrite_files(&world, random)).await;
+    demand(&world, |random| quietly(serve_waiters(&world, random))).await;
+    demand(&world, |_| quietly(replicate(&world))).await;
+    demand(&world, |random| quietly(rewrite_files(&world, random))).await;
 }
 
 /// A client of the primary that has the slot of `{a}`.
@@ -74,10 +91,11 @@ async fn owner(world: &SimWorld) -> SimClient {
 async fn serve_waiters(world: &SimWorld, mut random: SeededRandom) -> Verdict {
     let key = format!("{{a}}drill:{}", time::monotonic_ns());
     let [decoy, wait, feed] = random.pick(&WAITS).map(|template| template.replace('$', &key));
+    let endless = wait.replace("#000", "0").replace('#', "0");
     let (mut feeder, mut waiters) = (owner(world).await, Vec::new());
     for _ in 0..4 {
         let mut waiter = owner(world).await;
-        waiter.send_all(&[request::parse(&wait.replace('#', "9"))]).await.map_err(|error| error.to_string())?;
+        waiter.send_all(&[request::parse(&endless)]).await.map_err(|error| error.to_string())?;
         time::sleep(Duration::from_millis(30)).await;
         waiters.push(waiter);
     }
@@ -110,8 +128,10 @@ async fn replicate(world: &SimWorld) -> Verdict {
         try_ask(&mut client, "WAITAOF 1 0 0", 3 * PATIENCE_MS).await.ok_or("WAITAOF does not end")?;
     }
     time::sleep(Duration::from_millis(300)).await;
+    // A reply with a missing or a further element would take the place of the next one.
+    let questions = format!("{QUESTIONS};READONLY;GET {{a}}drill");
     for node in world.nodes.iter().filter(|node| node.server().is_some_and(|it| it.status().id == primary.id)) {
-        let shown = try_ask(&mut SimClient::of(node.index).in_database(DATABASE), "READONLY;GET {a}drill", 300).await;
+        let shown = try_ask(&mut SimClient::of(node.index).in_database(DATABASE), &questions, 300).await;
         require(shown.as_ref().map(text) == Some(value.clone()), || format!("node {} shows {shown:?}", node.index))?;
     }
     Ok(())

@@ -39,25 +39,15 @@ pub struct Visitors {
 }
 
 /// The families of administrative requests that the judges of a course can account for.
-fn families_of(course: Course) -> &'static [&'static str] {
-    match course {
+fn families_of(course: Course) -> Vec<&'static str> {
+    let others: &[&str] = match course {
         // Its judges bound how long a client waits.
-        Course::Faults => QUIET_FAMILIES,
+        Course::Faults => &[],
         // Its steps count full syncs, and make their own pauses.
-        Course::Replication => &["walks", "directives", "connection", "tracking", "snapshots", "slow-scripts"],
-        _ => &[
-            "walks",
-            "directives",
-            "connection",
-            "tracking",
-            "snapshots",
-            "slow-scripts",
-            "pause",
-            "kills",
-            "reports",
-            "plugins",
-        ],
-    }
+        Course::Replication => &["snapshots", "slow-scripts"],
+        _ => &["snapshots", "slow-scripts", "pause", "kills", "reports", "plugins"],
+    };
+    [QUIET_FAMILIES, others].concat()
 }
 
 impl Visitors {
@@ -68,7 +58,7 @@ impl Visitors {
     /// Starts the visitors of one step.
     pub fn arrive(&mut self) {
         let world = self.world.clone();
-        self.administer(families_of(world.options.course));
+        self.administer(&families_of(world.options.course));
         if world.options.adds(Feature::MemoryLimit) {
             let filler = format!("MULTI;SETRANGE visitor:$key {} x;PEXPIRE visitor:$key 300;EXEC", MEMORY_BYTES / 3);
             let fillers: Vec<String> = (0..8).map(|key| filler.replace("$key", &key.to_string())).collect();

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use simurgh_kernel::{core, time};
-use simurgh_protocol::resp::decode::Value;
 
 use super::nodes::SimGroup;
 use crate::client::{SimClient, try_ask};
@@ -53,22 +52,14 @@ async fn use_journal(group: Arc<SimGroup>, node: usize, habit: Habit, mut random
         let (entry, least) = (format!("{node}.{count},"), group.state().journal.length());
         let request =
             if habit == Habit::Appends { format!("APPEND journal {entry}") } else { "GET journal".to_owned() };
-        let (bytes, end) = match try_ask(&mut client, &request, PATIENCE_MS).await {
-            Some(Value::Integer(length)) => (entry.into_bytes(), length as usize),
-            Some(Value::Bulk(text)) => (text.clone(), text.len()),
-            Some(Value::Null) => (Vec::new(), 0),
-            _ => {
-                // Waking with a new epoch lets a read meet a primary that has committed nothing yet.
-                let _ = time::timeout(Duration::from_millis(300), group.epoch_begun.notified()).await;
-                continue;
-            }
-        };
-        world.trace.note("journal", format_args!("node {node} answers {request} with {end} bytes"));
-        let learned = group.state().journal.learn(&bytes, end);
-        if let Err(what) = learned {
-            group.find(format!("node {node}: {what}"));
-        } else if habit != Habit::ReadsAny && end < least {
-            group.find(format!("node {node} answers {request} with {end} bytes, although {least} were known before"));
+        let reply = try_ask(&mut client, &request, PATIENCE_MS).await;
+        world.trace.note("journal", format_args!("node {node} answers {request} with {:.40}", format!("{reply:?}")));
+        let heard = group.state().journal.hear(reply, &entry, if habit == Habit::ReadsAny { 0 } else { least });
+        match heard {
+            Ok(true) => {}
+            // Waking with a new epoch lets a read meet a primary that has committed nothing yet.
+            Ok(false) => _ = time::timeout(Duration::from_millis(300), group.epoch_begun.notified()).await,
+            Err(what) => group.find(format!("node {node}: {request}: {what}")),
         }
     }
 }

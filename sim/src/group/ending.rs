@@ -62,10 +62,11 @@ async fn look(group: &SimGroup) -> Result<(), &'static str> {
     let Some(Value::Integer(_)) = try_ask(&mut client, "APPEND journal end,", 1000).await else {
         return Err("a write");
     };
-    let Some(Value::Bulk(journal)) = try_ask(&mut client, "GET journal", 1000).await else { return Err("a read") };
-    let learned = group.state().journal.learn(&journal, journal.len());
-    if learned.is_err() || journal.len() < least {
-        group.find(format!("the journal ends with {} bytes, and {least} were known: {learned:?}", journal.len()));
+    let reply = try_ask(&mut client, "GET journal", 1000).await;
+    let heard = group.state().journal.hear(reply, "", least);
+    match heard {
+        Ok(is_read) => is_read.then_some(()).ok_or("a read")?,
+        Err(what) => group.find(format!("the journal in the end: {what}")),
     }
     let mut users = Vec::new();
     for node in 0..group.world.nodes.len() {

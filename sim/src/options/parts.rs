@@ -8,6 +8,11 @@ use crate::features::Feature;
 use crate::trouble::TroubleKind;
 use crate::workload;
 
+/// The faults that `shrink` tries to remove, the gravest first.
+const FAULTS: &str = "cuts pauses clock resets silences hangs bandwidth small-windows short-transfers
+    failed-syncs lying-syncs failed-transfers stalls short-calls full-disk quick-disk blocking-disk
+    busy-shards cores shards company knobs preemption command-time rare-outcomes";
+
 impl TimelineOptions {
     /// Adds a part, once the course is fixed.
     pub(super) fn with(&mut self, part: &str) -> anyhow::Result<()> {
@@ -116,33 +121,6 @@ impl TimelineOptions {
     /// Words for the parts that this timeline may be tried without, the largest first.
     pub fn parts(&self) -> Vec<String> {
         let workloads = self.clients.iter().filter(|(_, count)| **count > 0).map(|(name, _)| (*name).to_owned());
-        let faults = [
-            "cuts",
-            "pauses",
-            "clock",
-            "resets",
-            "silences",
-            "hangs",
-            "bandwidth",
-            "small-windows",
-            "short-transfers",
-            "failed-syncs",
-            "lying-syncs",
-            "failed-transfers",
-            "stalls",
-            "short-calls",
-            "full-disk",
-            "quick-disk",
-            "blocking-disk",
-            "busy-shards",
-            "cores",
-            "shards",
-            "company",
-            "knobs",
-            "preemption",
-            "command-time",
-            "rare-outcomes",
-        ];
         let crashes = (0..self.crashes.len()).map(|count| format!("crashes-beyond-{count}"));
         let operations = [100, 300, 1000, 3000].map(|count| format!("operations-beyond-{count}"));
         let steps = (0..self.steps).map(|count| format!("steps-beyond-{count}"));
@@ -152,7 +130,12 @@ impl TimelineOptions {
         let nodes = (nodes_min..self.nodes).filter(|_| may_lose_nodes).map(|count| format!("nodes-beyond-{count}"));
         let swarm = if self.course == Course::Swarm { self.swarm.parts() } else { Vec::new() };
         let added = self.added.iter().map(|feature| format!("added:{feature}"));
-        let parts = added.chain(workloads).chain(steps).chain(nodes).chain(swarm).chain(faults.map(str::to_owned));
+        let parts = added
+            .chain(workloads)
+            .chain(steps)
+            .chain(nodes)
+            .chain(swarm)
+            .chain(FAULTS.split_whitespace().map(str::to_owned));
         parts.chain(crashes).chain(operations).collect()
     }
 }

@@ -14,20 +14,6 @@ use crate::world::promises::{Promise, PromiseKind, Survives};
 /// Not 0, so that a forgotten SELECT shows.
 const DATABASE: u64 = 1;
 
-/// Writes besides the journals; `#` stands for a new number. Several give another result if they are simply run again.
-const WRITES: [&str; 10] = [
-    "INCR counter",
-    "SADD set # a# b#;SPOP set 2",
-    "XADD events MAXLEN ~ 5 * number #",
-    "RPUSH queue #;BLMOVE queue done LEFT RIGHT 1",
-    "HINCRBYFLOAT hash field 0.1",
-    "PUBLISH channel #",
-    "MULTI;SELECT 5;ZADD ranks # m#;PUBLISH channel #;SELECT 1;EXEC",
-    "SET lease:# 1 PX 20;PERSIST lease:#",
-    "SET short 1 PX 2;APPEND short #",
-    "EVAL return(redis.call('SET',KEYS[1],redis.call('TIME')[2])) 1 time",
-];
-
 pub fn client_of(node: usize) -> SimClient {
     SimClient::of(node).in_database(DATABASE)
 }
@@ -64,10 +50,8 @@ pub async fn run_writer(world: SimWorld, mut random: SeededRandom) {
             return;
         }
         let (node, epoch) = (world.primary().index, world.promises().epoch());
-        let is_journal = random.chance(2);
-        let commands = if is_journal { "MULTI;APPEND left #\t;APPEND right #\t;EXEC" } else { random.pick(&WRITES) };
-        let reply = clients[node].ask(&commands.replace('#', &number.to_string())).await;
-        if is_journal && matches!(reply, Ok(Value::Array(_))) {
+        let reply = clients[node].ask(&format!("MULTI;APPEND left {number}\t;APPEND right {number}\t;EXEC")).await;
+        if matches!(reply, Ok(Value::Array(_))) {
             let promise = Promise { kind: PromiseKind::Reply, write: number, node, survives: Survives::Nothing };
             world.promises().give(epoch, promise);
         }

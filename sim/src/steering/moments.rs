@@ -60,6 +60,7 @@ struct Moments {
     is_open: bool,
     waiter: Option<Waker>,
     due: Option<Ambush>,
+    warning: Option<&'static str>,
 }
 
 thread_local! {
@@ -74,8 +75,18 @@ fn with<T>(act: impl FnOnce(&mut Moments) -> T) -> Option<T> {
 pub fn begin(world: &SimWorld) {
     let random = SeededRandom::of(world.options.seed, "ambushes");
     let ambushes_left = if world.options.adds(Feature::Ambushes) { AMBUSHES_MAX } else { 0 };
-    let (visits, firsts, is_open, waiter, due) = Default::default();
-    MOMENTS.set(Some(Moments { world: world.clone(), random, visits, firsts, ambushes_left, is_open, waiter, due }));
+    let (visits, firsts, is_open, waiter, due, warning) = Default::default();
+    MOMENTS.set(Some(Moments {
+        world: world.clone(),
+        random,
+        visits,
+        firsts,
+        ambushes_left,
+        is_open,
+        waiter,
+        due,
+        warning,
+    }));
     Mark::watch(come);
 }
 
@@ -92,6 +103,16 @@ pub fn set_open(is_open: bool) {
 /// The caller's node has come to this moment.
 pub fn come(name: &'static str) {
     with(|moments| moments.visit(name));
+}
+
+/// The caller logs a warning at this moment.
+pub fn warn(name: &'static str) {
+    with(|it| it.warning = it.world.nodes.iter().any(|node| node.machine.is_current()).then_some(name).or(it.warning));
+}
+
+/// The last warning of a node since this was called before.
+pub fn take_warning() -> Option<&'static str> {
+    with(|moments| moments.warning.take())?
 }
 
 /// Runs `work`, unless an ambush is due first. Ambushes are drawn only while somebody waits here.

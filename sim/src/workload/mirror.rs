@@ -10,10 +10,10 @@ use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
-const LIST: &[u8] = b"{b}mirror:list";
-const HASH: &[u8] = b"{b}mirror:hash";
-const SET: &[u8] = b"{b}mirror:set";
-const SORTED_SET: &[u8] = b"{b}mirror:zset";
+const LIST: &str = "{b}mirror:list";
+const HASH: &str = "{b}mirror:hash";
+const SET: &str = "{b}mirror:set";
+const SORTED_SET: &str = "{b}mirror:zset";
 
 /// Few, so that the keys themselves come and go.
 const ELEMENTS: u64 = 6;
@@ -33,28 +33,14 @@ pub async fn run(world: SimWorld, index: u64) {
 
 /// Adds an element to all, or removes it from all. It goes out first, so that the list has it once.
 async fn change(world: &SimWorld, name: &str, client: &mut SimClient, random: &mut SeededRandom) -> io::Result<()> {
-    let element = random.below(ELEMENTS).to_string();
-    let element = element.as_bytes();
-    let adds = random.chance(2);
-    let mut requests: Vec<&[&[u8]]> = vec![&[b"MULTI"]];
-    let removal: [[&[u8]; 4]; 1] = [[b"LREM", LIST, b"0", element]];
-    let addition: [[&[u8]; 4]; 2] = [[b"HSET", HASH, element, b"v"], [b"ZADD", SORTED_SET, b"1", element]];
-    let [remove_field, remove_member, remove_ranked]: [[&[u8]; 3]; 3] =
-        [[b"HDEL", HASH, element], [b"SREM", SET, element], [b"ZREM", SORTED_SET, element]];
-    let [append, add_member]: [[&[u8]; 3]; 2] = [[b"RPUSH", LIST, element], [b"SADD", SET, element]];
-    requests.push(&removal[0]);
-    if adds {
-        requests.extend([&append as &[&[u8]], &addition[0], &add_member, &addition[1]]);
+    let (element, adds) = (random.below(ELEMENTS), random.chance(2));
+    let others = if adds {
+        format!("RPUSH {LIST} {element};HSET {HASH} {element} v;SADD {SET} {element};ZADD {SORTED_SET} 1 {element}")
     } else {
-        requests.extend([&remove_field as &[&[u8]], &remove_member, &remove_ranked]);
-    }
-    requests.push(&[b"EXEC"]);
-    world.trace.note(name, format_args!("adds {adds} {}", String::from_utf8_lossy(element)));
-    client.send(&requests).await?;
-    let mut reply = Value::Null;
-    for _ in 0..requests.len() {
-        reply = client.receive().await?;
-    }
+        format!("HDEL {HASH} {element};SREM {SET} {element};ZREM {SORTED_SET} {element}")
+    };
+    world.trace.note(name, format_args!("adds {adds} {element}"));
+    let reply = client.ask(&format!("MULTI;LREM {LIST} 0 {element};{others};EXEC")).await?;
     world.trace.note(name, format_args!("{reply:?}"));
     match reply {
         Value::Array(replies) if replies.iter().all(|reply| matches!(reply, Value::Integer(_))) => {}
@@ -66,20 +52,8 @@ async fn change(world: &SimWorld, name: &str, client: &mut SimClient, random: &m
 
 /// Reads all four and judges that they are equal.
 pub async fn look(world: &SimWorld, name: &str, client: &mut SimClient) -> io::Result<()> {
-    client
-        .send(&[
-            &[b"MULTI"],
-            &[b"LRANGE", LIST, b"0", b"-1"],
-            &[b"HKEYS", HASH],
-            &[b"SMEMBERS", SET],
-            &[b"ZRANGE", SORTED_SET, b"0", b"-1"],
-            &[b"EXEC"],
-        ])
-        .await?;
-    let mut reply = Value::Null;
-    for _ in 0..6 {
-        reply = client.receive().await?;
-    }
+    let reads = format!("MULTI;LRANGE {LIST} 0 -1;HKEYS {HASH};SMEMBERS {SET};ZRANGE {SORTED_SET} 0 -1;EXEC");
+    let reply = client.ask(&reads).await?;
     world.trace.note(name, format_args!("{reply:?}"));
     if !are_equal(&reply) {
         world.find(Finding::Broken, format!("{name} finds collections that differ: {reply:?}"));

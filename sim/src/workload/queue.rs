@@ -11,6 +11,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::pause;
+use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::judge::queue::{FinalQueues, PopOutcome, QueueHistory, QueuePop, QueuePush};
 use crate::random::SeededRandom;
@@ -51,22 +52,14 @@ impl QueueRecorder {
 
 /// Pushes until the world stops.
 pub async fn produce(world: SimWorld, book: QueueRecorder, index: u64) {
-    let name = format!("producer-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.strict_client();
+    let mut worker = Worker::new(&world, format!("producer-{index}"), world.strict_client());
     let mut next_item = index * 1_000_000 + 1;
     // Some timelines have long pauses, so that a later push cannot hide a forgotten waiter.
     let pause_ms_max = *SeededRandom::of(world.options.seed, "pace of producers").pick(&[0, 0, 500, 2500]);
-    while !world.is_stopping() {
-        let done = if client.is_connected() {
-            push(&world, &book, &name, &mut client, &mut random, &mut next_item).await
-        } else {
-            client.connect().await
-        };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        pause(&world, &mut random).await;
+    while worker.begin_turn().await {
+        let done = push(&mut worker, &book, &mut next_item).await;
+        worker.end_turn(done).await;
+        let random = &mut worker.random;
         // Seldom enough that consumers wait.
         if pause_ms_max > 0 {
             time::sleep(Duration::from_millis(random.below(pause_ms_max))).await;
@@ -76,14 +69,8 @@ pub async fn produce(world: SimWorld, book: QueueRecorder, index: u64) {
     }
 }
 
-async fn push(
-    world: &SimWorld,
-    book: &QueueRecorder,
-    name: &str,
-    client: &mut SimClient,
-    random: &mut SeededRandom,
-    next_item: &mut u64,
-) -> io::Result<()> {
+async fn push(worker: &mut Worker, book: &QueueRecorder, next_item: &mut u64) -> io::Result<()> {
+    let Worker { world, name, client, random } = worker;
     let queue = random.index(QUEUES.len());
     let (count, is_booked) = (random.between(1, 3), !random.chance(3));
     let first = if queue == RANKED {

@@ -143,16 +143,18 @@ pub(super) fn all(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
 
 /// DEBUG DIGEST-VALUE key \[key ...\].
 pub(super) fn values(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.array(args.len() - 2);
+    let mut digests = Vec::new();
     for key in args.from(2) {
         let key = client.node.store.layout.hasher.key(key);
         let index = client.node.store.layout.shard_of(&key);
         shards.shard(index).database_mut(client.session.database).load(&key, Need::Value)?;
         let entry = shards.shard(index).database(client.session.database).get(&key);
         let entry = entry.filter(|entry| is_live(*entry, client.batch.now_ms));
-        let digest = entry.map_or_else(Digest::default, |entry| of_value(entry, Vec::new(), client.batch.now_ms));
-        client.reply.simple(&digest.text());
+        digests.push(entry.map_or_else(Digest::default, |entry| of_value(entry, Vec::new(), client.batch.now_ms)));
     }
+    // A key that cannot be read gives an error in place of the whole array.
+    client.reply.array(digests.len());
+    digests.into_iter().for_each(|digest| client.reply.simple(&digest.text()));
     Ok(())
 }
 

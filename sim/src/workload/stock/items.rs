@@ -79,6 +79,12 @@ impl Item {
         (0..6).flat_map(|_| self.draw_one(self.kind.reads, 0, random)).collect()
     }
 
+    /// One command that reads or changes it.
+    pub fn draw_single(&self, random: &mut SeededRandom) -> String {
+        let alternatives = *random.pick(&[self.kind.reads, self.kind.changes]);
+        self.draw_one(alternatives, 9000, random).remove(0)
+    }
+
     fn draw_one(&self, alternatives: &str, state: usize, random: &mut SeededRandom) -> Vec<String> {
         let count_max = *random.pick(&[2, 8, self.size]);
         let (other, count) = (random.between(0, self.size).to_string(), random.between(1, count_max).to_string());

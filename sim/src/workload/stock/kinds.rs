@@ -55,7 +55,7 @@ pub const KINDS: &[Kind] = &[
         ..whole("hash", ("HSET $", "f? v?"), "")
     },
     Kind {
-        changes: "SADD $ n# m?|SREM $ m? m!|SPOP $ %|SMOVE $ $:2 m?;SUNIONSTORE $ $ $:2;DEL $:2",
+        changes: "SADD $ n# m?|SREM $ m? m!|SPOP $ %|SMOVE $ $ m?|SUNIONSTORE $ $ $:2",
         reads: "SCARD $|SISMEMBER $ m?|SMISMEMBER $ m? n! m!|SMEMBERS $|SRANDMEMBER $ ?|SRANDMEMBER $ -%|SINTER $ $|SDIFF $ $:2|\
                 SINTERCARD 2 $ $ LIMIT ?|SORT_RO $ ALPHA LIMIT ? %|ZINTERCARD 2 $ $",
         ..whole("set", ("SADD $", "m?"), "")

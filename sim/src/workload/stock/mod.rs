@@ -15,11 +15,14 @@ mod kinds;
 mod record;
 mod reference;
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use simurgh_kernel::time;
+use simurgh_protocol::command::ValueNeed::{Draws, Ends, NamedElements, Range};
 use simurgh_protocol::resp::decode::Value;
 
+use crate::busy;
 use crate::client::{number, text};
 use crate::options::Course;
 use crate::request::{self, Request};
@@ -34,6 +37,8 @@ pub use reference::{REFERENCE, has_reference};
 const PAUSE_MS_MAX: u64 = 250;
 /// How often the last look at an item is tried. A cluster's first reply may be a redirect.
 const LAST_TRIES: usize = 20;
+/// How many commands meet an item with none of its pages in memory.
+const COLD_COMMANDS: usize = 12;
 
 /// What is defined beside the keys. In cluster mode those would be orders to the whole cluster.
 const DEFINITIONS: [&str; 2] = [
@@ -76,16 +81,20 @@ pub async fn run(world: SimWorld, recorder: StockRecorder) {
     }
 }
 
-/// Looks at each item once more, when all faults have ended.
+/// Looks at each item once more, when all faults have ended and the other clients are gone.
 pub async fn look(world: SimWorld, recorder: StockRecorder) {
     let mut keeper = Keeper::new(&world, &recorder, "last look at the stock");
-    keeper.reference = None;
+    let reference = keeper.reference.take();
     for index in (0..keeper.items.len()).filter(|index| recorder.has_item(*index)) {
         for _ in 0..LAST_TRIES {
             if keeper.session.connect().await.is_some() && keeper.look(index).await.is_some() {
                 break;
             }
         }
+    }
+    keeper.reference = reference;
+    for index in 0..keeper.items.len() {
+        keeper.use_cold(index).await;
     }
 }
 
@@ -170,6 +179,43 @@ impl Keeper {
             && let Err(what) = self.session.recorder.see((index, item), state, &shown, invoked_ns)
         {
             self.session.find(what);
+        }
+        Some(())
+    }
+
+    /// S4: a command that needs only some pages finds them before it takes its shard, so that no other client waits for the disk.
+    async fn use_cold(&mut self, index: usize) -> Option<()> {
+        self.is_compared(index).then_some(())?;
+        // The first request may only learn where the slot is.
+        self.look(index).await;
+        self.session.connect().await?;
+        self.change(index).await?;
+        let server = self.session.world.nodes[self.session.client.node()].server()?;
+        let stalls = || Some(server.store.tier()?.stalling_reads.load(Relaxed));
+        for _ in 0..COLD_COMMANDS {
+            let line = self.items[index].draw_single(&mut self.session.random);
+            let needs = request::spec(&request::parse(&line))?.needs;
+            // A series reads its ranges in one pass, and the index reads the fields of a changed hash.
+            let is_planned = matches!(needs, NamedElements | Ends | Range | Draws)
+                && !line.starts_with("TS.")
+                && (self.items[index].kind.name, self.items[index].database) != ("hash", 0);
+            let lines = [format!("GET {}", self.items[index].state_key()), line];
+            // An audit or an expiry may read a page at the same time, but not each time.
+            for attempt in 0..6 {
+                server.store.want_checkpoint();
+                time::sleep(Duration::from_millis(20)).await;
+                if let Some(mut held) = busy::try_hold(&server, server.store.shards.all()) {
+                    server.store.shards.all().iter().for_each(|shard| _ = held.get(shard).drop_all(&mut Vec::new()));
+                }
+                let (before, replies) = (stalls()?, self.send(index, &lines).await?);
+                let has_stalled = is_planned && stalls()? > before;
+                self.compare(index, &lines, &replies).await;
+                if !has_stalled {
+                    break;
+                } else if attempt == 5 {
+                    self.session.find(format!("S4: {} reads a page while it holds its shard", lines[1]));
+                }
+            }
         }
         Some(())
     }

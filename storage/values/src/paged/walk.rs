@@ -87,7 +87,11 @@ impl PageTree {
     /// A walk over the leaves that it has now.
     #[must_use]
     pub fn walk(&self) -> PageWalk {
-        let mut tree = self.freeze();
+        self.walk_sharing(&(0..0))
+    }
+
+    fn walk_sharing(&self, kept: &Range<usize>) -> PageWalk {
+        let mut tree = self.freeze_with(kept);
         let ahead = std::mem::take(&mut tree.root).into_iter().rev().map(|child| Ahead { child, height: self.height });
         PageWalk { ahead: ahead.collect(), tree: Box::new(tree) }
     }
@@ -103,9 +107,9 @@ impl PageTree {
         self.pager.read_through((&self.root, self.height), (first, last), with).map(drop)
     }
 
-    /// Calls `with` for each leaf. The caller has made sure that all can be read.
+    /// Calls `with` for each leaf. The caller has loaded them, or has made sure that all can be read.
     pub(crate) fn for_each_leaf(&self, mut with: impl FnMut(&[u8], &Leaf)) {
-        let mut walk = self.walk();
+        let mut walk = self.walk_sharing(&(0..usize::MAX));
         let read = |wanted: &WantedPage| self.pager.source.read(wanted).ok_or(());
         while let Some((key, leaf)) = walk.next_leaf(read).expect("the pages were read a moment ago") {
             with(&key, &leaf);
