@@ -156,6 +156,8 @@ impl ClusterSteps {
     /// A drill: a migration succeeds while the workloads write.
     async fn move_calmly(mut self) -> Verdict {
         let Some(planned) = self.plan() else { return Ok(()) };
+        // A target with a small engine may need longer than the shortest time-out that a node draws.
+        self.order(planned.source, "CONFIG SET cluster-slot-migration-write-pause-timeout 10000").await;
         self.faults.work(20).await;
         self.order_migration(&planned);
         let has_moved =

@@ -178,6 +178,14 @@ impl ReplicationGroup {
         0
     }
 
+    /// As [`Self::settle`], with backlogs that hold all that the workloads write during a step.
+    async fn settle_with_room(&mut self) -> u64 {
+        for member in &mut self.members {
+            member.ask("CONFIG SET repl-backlog-size 1mb").await;
+        }
+        self.settle().await
+    }
+
     async fn count_full_syncs(&mut self) -> u64 {
         let mut count = 0;
         for node in 0..self.members.len() {
@@ -243,7 +251,7 @@ impl ReplicationGroup {
 
     /// A broken link costs no full sync.
     async fn reconnect(&mut self, node: usize) {
-        let full_syncs = self.settle().await;
+        let full_syncs = self.settle_with_room().await;
         self.note(node, "drops its links");
         self.world.set_resting(false);
         self.pause(100).await;
@@ -277,7 +285,7 @@ impl ReplicationGroup {
     async fn fail_over(&mut self, node: usize) {
         let former = self.primary;
         self.members[node].follow(Some(former)).await;
-        let full_syncs = self.settle().await;
+        let full_syncs = self.settle_with_room().await;
         self.note(node, "takes over");
         self.world.set_resting(false);
         let lag_ms = self.random.below(400);
@@ -418,6 +426,7 @@ impl ReplicationGroup {
     /// A replica misses more than a small backlog holds, so it continues from the append-only file if that is possible.
     async fn outrun_backlog(&mut self, node: usize) {
         self.note(node, "stays away from a burst of writes");
+        self.members[self.primary].ask("CONFIG SET repl-backlog-size 16kb").await;
         self.members[node].ask("CONFIG SET masterauth wrong;CLIENT KILL TYPE master").await;
         for _ in 0..5 {
             self.members[self.primary].ask(&format!("SET burst {};DEL burst", "x".repeat(8000))).await;

@@ -195,9 +195,9 @@ impl Keeper {
         for _ in 0..COLD_COMMANDS {
             let line = self.items[index].draw_single(&mut self.session.random);
             let needs = request::spec(&request::parse(&line))?.needs;
-            // A series reads its ranges in one pass, and the index reads the fields of a changed hash.
+            // A range of samples or bits is read in one pass, and the index reads the fields of a changed hash.
             let is_planned = matches!(needs, NamedElements | Ends | Range | Draws)
-                && !line.starts_with("TS.")
+                && !["TS.", "BITCOUNT", "BITPOS"].iter().any(|name| line.starts_with(name))
                 && (self.items[index].kind.name, self.items[index].database) != ("hash", 0);
             let lines = [format!("GET {}", self.items[index].state_key()), line];
             // An audit or an expiry may read a page at the same time, but not each time.
