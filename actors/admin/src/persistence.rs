@@ -7,6 +7,7 @@ use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use simurgh_store::control::pause::WriteFence;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::snapshotter::{SnapshotError, SnapshotJob, SnapshotOutcome};
 
@@ -48,7 +49,9 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         2 if args.is(1, "SCHEDULE") => schedules = true,
         2 if args.is(1, "CANCEL") => {
             let was_active = node.store.snapshots.status().is_active(SnapshotJob::Save);
-            if !node.store.snapshots.cancel(SnapshotJob::Save) {
+            // The last snapshot of a stop is no background save, and the stop would be refused without it.
+            if node.store.pause.has_fence(WriteFence::FinalSnapshot) || !node.store.snapshots.cancel(SnapshotJob::Save)
+            {
                 return Err(NOTHING_TO_CANCEL);
             }
             client.reply.simple(if was_active {

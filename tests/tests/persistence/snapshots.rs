@@ -190,6 +190,16 @@ fn a_cancelled_save_says_so() {
     assert_has(&read(&mut saver), "ERR the save was cancelled");
 }
 
+#[test]
+fn the_last_snapshot_of_a_stop_is_not_cancelled() {
+    let (server, mut client) = start_connected(&["--rdb-key-save-delay", "10000000"]);
+    let mut stopper = connect(&server);
+    ask(&mut client, "SET key value");
+    send(&mut stopper, "SHUTDOWN SAVE");
+    wait_for_info(&mut client, "rdb_bgsave_in_progress", "1");
+    assert_has(&ask(&mut client, "BGSAVE CANCEL"), "not in progress");
+}
+
 /// Redis ends where a key of the file is there already; here the file is refused, and nothing of it is taken.
 #[test]
 fn a_reload_that_meets_duplicate_keys_changes_nothing() {
