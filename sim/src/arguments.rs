@@ -50,7 +50,8 @@ pub struct SimArguments {
 }
 
 /// How to call it.
-const USAGE: &str = "run --seeds A..B [--reach-all] [--list] | replay SEED [--trace] [--html FILE] | shrink SEED
+/// What `--help` prints.
+pub const USAGE: &str = "run --seeds A..B [--reach-all] [--list] | replay SEED [--trace] [--html FILE] | shrink SEED
     | check-replay A..B | mutants A..B | score A..B | regressions
     [--workload FILE.lua [--topology node | replicas:2 | group:3 | cluster:3x2] [--config FILE]]
     [--scenario mixed | node | swarm | replication | group | cluster | mishaps | engine | search | a planted mistake]

@@ -7,6 +7,10 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
     use simurgh_sim::{campaign, custom, runner, shrink, twice};
 
     let mut words: Vec<String> = std::env::args().skip(1).collect();
+    if words.iter().any(|word| word == "--help") {
+        println!("{} {}", arguments::program(), arguments::USAGE);
+        return Ok(std::process::ExitCode::SUCCESS);
+    }
     let workload = custom::CustomArguments::take(&mut words)?;
     let arguments = arguments::parse(words.into_iter())?;
     let (scenario, plan) = (arguments.scenario, campaign::CampaignPlan::of(&arguments));

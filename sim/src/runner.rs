@@ -23,7 +23,7 @@ use crate::steering::moments;
 use crate::tally::{self, TimelineTally};
 use crate::trace::Trace;
 use crate::world::Finding;
-use crate::{recording, timeline};
+use crate::{recording, timeline, workload};
 
 /// The prefix of the output line with a timeline's tally.
 pub const TALLY: &str = "tally ";
@@ -79,6 +79,10 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     errors.catch(print);
     let (options, scenario) = (plan.options(seed)?, plan.scenario);
     println!("{options:?}");
+    let is_unfit =
+        |part: &&String| workload::ALL.iter().any(|it| it.name == *part) && !options.clients.contains_key(&part[..]);
+    plan.with.iter().filter(is_unfit).for_each(|part| println!("{part} is left out: it does not fit this timeline"));
+    let branch = options.branch;
     options.chances.put_in_force(seed);
     threads::limit_turns(TURNS_MAX);
     if options.has_knobs {
@@ -104,6 +108,9 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         let findings = timeline::run(options, noted).await;
         (findings, moments::end(), time::monotonic_ns() / 1_000_000)
     });
+    if branch.is_some_and(|branch| branch.moment >= moments.len()) {
+        println!("the timeline has ended before the moment of its branch");
+    }
     // A replica that changes its own data may fail to apply its primary's commands, and to replay them.
     let is_divergence = |line: &String| line.contains("from the primary failed") || line.contains("failed on replay");
     // A checkpoint knows that the read of an old head has failed, but not why.

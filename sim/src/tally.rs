@@ -38,8 +38,13 @@ pub const CLASSES: [(&str, &str); 24] = [
     ("S6", "the disk stalled"),
 ];
 
+/// The first step of several nodes waits for this point.
+pub const STOCKED: &str = "the stock was complete";
+
 /// The coverage points in the simulator's own code.
-pub const POINTS: [&str; 30] = [
+pub const POINTS: [&str; 32] = [
+    STOCKED,
+    "a drill has passed",
     "a crash inside recovery",
     "a crash inside recovery inside recovery",
     "the power went during a sync",

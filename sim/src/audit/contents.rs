@@ -33,7 +33,7 @@ pub struct Contents {
     places: BTreeMap<Place, Held>,
     /// The records of streams' producers. Each node removes expired ones by itself, so they are compared only at a time.
     records: BTreeMap<Place, Held>,
-    /// The definitions of indexes, as the commands that make them.
+    /// The definitions of indexes, as the commands that make them, and the libraries of functions.
     catalog: Vec<String>,
     /// The type, the form and the kind of expiry of each key.
     kinds: BTreeMap<Vec<u8>, (&'static str, &'static str, bool)>,
@@ -52,6 +52,7 @@ impl Contents {
         let definitions = node.store.indexes.roster().catalog.commands();
         let catalog = definitions.iter().map(|words| words.join(&b' ').escape_ascii().to_string()).collect();
         let mut contents = Self { catalog, ..Self::default() };
+        contents.catalog.extend(node.store.scripting.libraries().all().map(|it| it.source.escape_ascii().to_string()));
         for shard in all.iter() {
             for (number, database) in held.get(shard).used_databases() {
                 if database.has_engine() {
@@ -149,7 +150,7 @@ impl Contents {
         self.kinds.keys().cloned().collect()
     }
 
-    /// Keeps only the keys for which `keeps` holds, and no definition of an index.
+    /// Keeps only the keys for which `keeps` holds, and no definition.
     pub fn retain(&mut self, keeps: impl Fn(&[u8]) -> bool) {
         self.catalog.clear();
         self.kinds.retain(|key, _| keeps(key));
@@ -169,7 +170,7 @@ impl Contents {
     /// records are compared too.
     pub fn difference(&self, other: &Self, now_ms: Option<i64>) -> Option<String> {
         if self.catalog != other.catalog {
-            return Some(format!("the indexes are {:?} and {:?}", self.catalog, other.catalog));
+            return Some(format!("the definitions are {:?} and {:?}", self.catalog, other.catalog));
         }
         first_difference(&self.places, &other.places, now_ms).or_else(|| self.record_difference(other, now_ms?))
     }

@@ -48,8 +48,11 @@ pub async fn watch(world: SimWorld) {
             let has_peer = servers.iter().filter(|it| (&it.1.id, it.1.offset) == (&place.0, place.1)).count() > 1;
             // A replica is also read again at the same offset now and then, because it must not change by itself.
             let is_due = last_places[node.index].as_ref() != Some(&place) || status.is_replica && random.chance(4);
-            let Some((_, contents)) =
-                (status.has_backlog && is_due && (is_swarm || has_peer)).then(|| Contents::read(server)).flatten()
+            // A member whose batch has failed keeps a part of it, which no client sees, until it has loaded its files again.
+            let is_shown = !(world.options.has_groups() && status.is_replica) || status.is_link_up;
+            let Some((_, contents)) = (status.has_backlog && is_shown && is_due && (is_swarm || has_peer))
+                .then(|| Contents::read(server))
+                .flatten()
             else {
                 continue;
             };

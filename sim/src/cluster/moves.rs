@@ -13,6 +13,7 @@ use super::tags::{SimCluster, TAGS, key_of, slot_of, waiter_of};
 use super::{clients, ending, flush};
 use crate::client::{SimClient, redirected_to, text, try_ask};
 use crate::director::{Steps, drills};
+use crate::disk::DiskFaults;
 use crate::features::Feature;
 use crate::group::{GroupSteps, lasting, procedures, resources};
 use crate::options::{LastingFault, Scenario};
@@ -24,6 +25,8 @@ use crate::world::{Finding, SimWorld};
 
 /// How long the director waits for a step of a migration.
 const STEP_PATIENCE: Duration = Duration::from_millis(1500);
+/// Longer than a node keeps its duty while it cannot save `cluster/state`.
+const STAND_ASIDE_MS: u64 = 3500;
 const DEAF_MS: u64 = 16_000;
 const ATTEMPTS: usize = 5;
 const DATABASES: u64 = 16;
@@ -84,10 +87,7 @@ impl Steps for ClusterSteps {
 
     async fn finish(&mut self) {
         ending::judge(&self.cluster).await;
-        drills::demand(&self.world, |random| {
-            drills::quietly(Self { random, ..Self::new(self.cluster.clone()) }.move_calmly())
-        })
-        .await;
+        drills::demand(&self.world, |random| Self { random, ..Self::new(self.cluster.clone()) }.move_calmly()).await;
         ending::judge(&self.cluster).await;
         if procedures::follow(&self.cluster.nodes).await {
             ending::judge(&self.cluster).await;
@@ -197,9 +197,21 @@ impl ClusterSteps {
             2 | 3 => self.faults.crash(victim),
             4..7 => self.faults.isolate(victim),
             7 => self.deafen(planned.source).await,
+            10 | 11 if !is_in_doubt => self.interrupt_export(planned).await,
             _ => self.faults.step().await,
         }
         point.into_iter().for_each(tally::reach);
+    }
+
+    /// A primary that cannot write its state stands aside, and comes back while the map still has its migration.
+    async fn interrupt_export(&mut self, planned: &Move) {
+        let source = &self.world.nodes[planned.source];
+        self.world.set_resting(true);
+        self.faults.cut(planned.target, planned.source, 200);
+        source.platter.set_faults(DiskFaults { write_fails_one_in: 1, ..DiskFaults::default() });
+        self.faults.send_user_change(planned.source);
+        time::sleep(Duration::from_millis(STAND_ASIDE_MS)).await;
+        source.platter.set_faults(DiskFaults::default());
     }
 
     /// Waits for a random step of a migration that has just been ordered. Returns its name if it was reached.

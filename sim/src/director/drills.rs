@@ -14,6 +14,7 @@ use crate::options::Scenario;
 use crate::random::SeededRandom;
 use crate::request;
 use crate::steering::moments;
+use crate::tally;
 use crate::verdict::{Verdict, require};
 use crate::world::{Finding, SimNode, SimWorld};
 
@@ -38,6 +39,10 @@ const WAITS: [[&str; 3]; 7] = [
     ["PING", "XREAD BLOCK #000 STREAMS $ 0", "XADD $ * item0 item1 item2 x"],
 ];
 
+/// A command, and the names of its status and its count in INFO.
+const JOBS: [(&str, &str, &str); 2] =
+    [("BGREWRITEAOF", "aof_last_bgrewrite", "aof_rewrites:"), ("BGSAVE", "rdb_last_bgsave", "rdb_saves:")];
+
 /// Waits until `is_done`. Returns false if that takes longer than `patience_ms`.
 pub async fn within(patience_ms: u64, is_done: impl Fn() -> bool) -> bool {
     for _ in (0..patience_ms / 10).take_while(|_| !is_done()) {
@@ -53,7 +58,9 @@ pub async fn demand<F: Future<Output = Verdict>>(world: &SimWorld, drill: impl F
     Mark::inject_by(|_| false);
     for attempt in (1..=ATTEMPTS).take_while(|_| is_wanted && world.findings().is_empty()) {
         // Each attempt draws the same, so that another case cannot pass for the one that has failed.
-        let Err(what) = drill(SeededRandom::of(world.options.seed, "drill")).await else { return };
+        let Err(what) = drill(SeededRandom::of(world.options.seed, "drill")).await else {
+            return tally::reach("a drill has passed");
+        };
         world.trace.note("drill", &what);
         if attempt == ATTEMPTS {
             return world.find(Finding::Stuck, format!("although all faults have ended, {what}"));
@@ -118,19 +125,23 @@ async fn serve_waiters(world: &SimWorld, mut random: SeededRandom) -> Verdict {
 async fn replicate(world: &SimWorld) -> Verdict {
     let (mut client, value) = (owner(world).await, time::monotonic_ns().to_string());
     let primary = world.nodes[client.node()].server().ok_or("the primary is down")?.status();
+    let copies = world.nodes.iter().filter(|node| node.server().is_some_and(|it| it.status().id == primary.id));
     let info = try_ask(&mut client, &format!("SET {{a}}drill {value};INFO replication"), PATIENCE_MS).await;
-    let replicas = info.map_or(0, |info| text(&info).matches("state=online").count());
+    // Only in a group is each copy a direct replica.
+    let direct = if world.options.has_groups() { copies.clone().count() } else { copies.clone().count().min(2) } - 1;
+    let replicas = info.map_or(0, |info| text(&info).matches("state=online").count()).max(direct);
     let counted = try_ask(&mut client, &format!("WAIT {replicas} 0"), PATIENCE_MS).await;
     require(counted.as_ref().and_then(number) == Some(replicas as i64), || {
         format!("WAIT {replicas} gives {counted:?}")
     })?;
     if primary.has_aof {
-        try_ask(&mut client, "WAITAOF 1 0 0", 3 * PATIENCE_MS).await.ok_or("WAITAOF does not end")?;
+        let reply = format!("{:?}", try_ask(&mut client, "WAITAOF 1 0 0", 3 * PATIENCE_MS).await);
+        require(reply.starts_with("Some([1,"), || format!("WAITAOF gives {reply}"))?;
     }
     time::sleep(Duration::from_millis(300)).await;
     // A reply with a missing or a further element would take the place of the next one.
     let questions = format!("{QUESTIONS};READONLY;GET {{a}}drill");
-    for node in world.nodes.iter().filter(|node| node.server().is_some_and(|it| it.status().id == primary.id)) {
+    for node in copies {
         let shown = try_ask(&mut SimClient::of(node.index).in_database(DATABASE), &questions, 300).await;
         require(shown.as_ref().map(text) == Some(value.clone()), || format!("node {} shows {shown:?}", node.index))?;
     }
@@ -144,17 +155,22 @@ async fn rewrite_files(world: &SimWorld, mut random: SeededRandom) -> Verdict {
     let node = *random.pick(&world.nodes.iter().filter(has_data).collect::<Vec<_>>());
     let mut client = SimClient::of(node.index);
     audit::judge_files(world, node).await;
-    for (command, job) in [("BGREWRITEAOF", "aof_last_bgrewrite"), ("BGSAVE", "rdb_last_bgsave")] {
+    for (command, job, count) in JOBS {
+        let before = try_ask(&mut client, "INFO persistence", PATIENCE_MS).await.as_ref().map(text).unwrap_or_default();
+        let before = before.lines().find(|line| line.starts_with(count)).ok_or("INFO does not count the job")?;
+        let is_done = |info: &str| {
+            let is_busy = info.contains("_in_progress:1") || info.contains("_scheduled:1");
+            !is_busy && info.contains(&format!("{job}_status:ok")) && info.lines().all(|line| line != before)
+        };
         let (reply, mut info) = (try_ask(&mut client, command, PATIENCE_MS).await, String::new());
         for _ in 0..500 {
             time::sleep(Duration::from_millis(20)).await;
             info = try_ask(&mut client, "INFO persistence", PATIENCE_MS).await.as_ref().map(text).unwrap_or_default();
-            if !info.contains("_in_progress:1") && !info.contains("_scheduled:1") {
+            if is_done(&info) {
                 break;
             }
         }
-        let is_done = info.contains(&format!("{job}_status:ok")) && !info.contains("_in_progress:1");
-        require(is_done && matches!(reply, Some(Value::Simple(_))), || format!("{command} gives {reply:?}: {info}"))?;
+        require(is_done(&info) && matches!(reply, Some(Value::Simple(_))), || format!("{command}: {reply:?}, {info}"))?;
     }
     audit::judge_files(world, node).await;
     let (files, server) = (audit::files_of(&node.platter), node.server().ok_or("a node is down")?);
@@ -163,8 +179,9 @@ async fn rewrite_files(world: &SimWorld, mut random: SeededRandom) -> Verdict {
     let (settings, is_passing) = (server.configuration.current().settings.clone(), audit::has_passing_index(&server));
     drop(server);
     let both = audit::read_patiently(node).await.zip(audit::load(world, &files, &settings, false).await);
+    let (held, loaded) = both.ok_or("a node or its snapshot cannot be read")?;
     let now_ms = Some(world.server_clock().latest_ms.max(time::wall_ms()) + 1);
-    let difference = both.and_then(|(held, loaded)| held.difference_from_copy(&loaded, Way::Snapshot, now_ms));
+    let difference = held.difference_from_copy(&loaded, Way::Snapshot, now_ms);
     require(difference.is_none() || is_passing, || {
         format!("node {} and its snapshot differ: {difference:?}", node.index)
     })

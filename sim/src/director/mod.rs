@@ -19,8 +19,12 @@ use simurgh_kernel::core;
 use crate::features::Feature;
 use crate::options::{Course, LastingFault};
 use crate::steering::moments;
+use crate::tally;
 use crate::world::SimWorld;
 use visitors::Visitors;
+
+/// How long the first step waits for the stock, so that its fault meets data of each kind.
+const STOCKING_MS: u64 = 500;
 
 /// The nodes of a [`Course`], and what can happen to them.
 pub(crate) trait Steps {
@@ -46,6 +50,9 @@ pub(crate) trait Steps {
 pub(crate) async fn direct(world: SimWorld, mut steps: impl Steps) {
     let mut visitors = Visitors::new(&world);
     steps.begin().await;
+    if world.options.steps > 0 && world.options.has_workload("stock") {
+        drills::within(STOCKING_MS, || tally::tally().reached.contains_key(tally::STOCKED)).await;
+    }
     // On a single node, each life is a step.
     for number in 0..world.options.steps + world.options.crashes.len() {
         if !world.findings().is_empty() {

@@ -16,10 +16,17 @@ use crate::tally;
 
 thread_local! {
     static IS_JUDGING: Cell<bool> = const { Cell::new(false) };
+    static WALKS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// How often a judge has read an engine. The server counts those reads among its own.
+pub fn judges_walks() -> u64 {
+    WALKS.get()
 }
 
 /// Runs a judge, whose reads never fail.
 pub fn without_faults<R>(judge: impl FnOnce() -> R) -> R {
+    WALKS.set(WALKS.get() + 1);
     let was_judging = IS_JUDGING.replace(true);
     let result = judge();
     IS_JUDGING.set(was_judging);

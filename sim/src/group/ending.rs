@@ -51,7 +51,7 @@ pub async fn change_roles(group: &SimGroup, mut random: SeededRandom) -> Verdict
         member
     };
     let is_settled = || group.is_whole() && group.owners_of(b"a").is_some_and(|(node, _)| node == leader);
-    require(within(3000, is_settled).await, || format!("node {leader} does not come to lead a whole group"))?;
+    require(within(10_000, is_settled).await, || format!("node {leader} does not come to lead a whole group"))?;
     require(group.state().full_syncs == full_syncs, || "a restart or a switchover costs a full sync".to_owned())
 }
 

@@ -98,9 +98,9 @@ impl Steps for GroupSteps {
         let group = &self.group;
         let world = &group.world;
         ending::judge(group).await;
-        if !procedures::follow(group).await {
-            drills::demand(world, |random| ending::change_roles(group, random)).await;
-        }
+        drills::demand(world, |random| ending::change_roles(group, random)).await;
+        ending::judge(group).await;
+        procedures::follow(group).await;
         ending::judge(group).await;
         // A deposed primary seldom gets to answer a query, but the missing round trip always shows.
         let is_aimed = world.options.scenario == Scenario::Search(Some(SearchMistake::AnswerUnconfirmed));

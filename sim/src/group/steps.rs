@@ -137,7 +137,8 @@ impl GroupSteps {
             let Ambush { node, fault } = moments::next_ambush().await;
             self.random = self.world.random_from_now("ambush");
             match fault {
-                Fault::Kill | Fault::Power => self.crash(node),
+                Fault::Kill => self.group.crash(node, Crash::Kill, self.random.below(OUTAGE_MS_MAX)),
+                Fault::Power => self.group.crash(node, Crash::Power, self.random.below(100)),
                 Fault::Stop => self.stop(node),
                 Fault::Pause => self.trouble(node, TroubleKind::Pause),
                 Fault::Cut => self.isolate(node),

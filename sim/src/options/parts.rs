@@ -13,14 +13,21 @@ const FAULTS: &str = "cuts pauses clock resets silences hangs bandwidth small-wi
     failed-syncs lying-syncs failed-transfers stalls short-calls full-disk quick-disk blocking-disk
     busy-shards cores shards company knobs preemption command-time rare-outcomes";
 
+fn workload_called(name: &str) -> anyhow::Result<&'static workload::Workload> {
+    workload::ALL
+        .iter()
+        .find(|it| it.name == name)
+        .with_context(|| format!("no part of this course is called {name:?}"))
+}
+
 impl TimelineOptions {
     /// Adds a part, once the course is fixed.
     pub(super) fn with(&mut self, part: &str) -> anyhow::Result<()> {
         match part.split_once(':').unwrap_or((part, "")) {
             ("branch", place) => self.branch = Some(place.parse()?),
             ("added", name) => self.added.push(name.parse()?),
-            ("alone", _) => self.nodes = 1,
-            ("chain", _) => self.nodes = 3,
+            ("alone", _) if self.course == Course::Swarm => self.nodes = 1,
+            ("chain", _) if self.course == Course::Swarm => self.nodes = 3,
             ("knobs", _) => self.has_knobs = true,
             ("always", _) => self.mode = DurabilityMode::Always,
             ("kills", _) => self.crashes.extend([Crash::Kill; 4]),
@@ -39,8 +46,7 @@ impl TimelineOptions {
             ("busy-shards", _) => (self.shards, self.busy) = (5, Busy { hold_us_max: 5000, pause_us_max: 200 }),
             _ if self.swarm.with(part) => {}
             _ => {
-                let workload = workload::ALL.iter().find(|workload| workload.name == part);
-                let workload = workload.with_context(|| format!("nothing is called {part:?}"))?;
+                let workload = workload_called(part)?;
                 self.clients.insert(workload.name, workload.counts.iter().copied().max().unwrap_or(1));
             }
         }
@@ -110,10 +116,7 @@ impl TimelineOptions {
             "clock" => self.trouble.calm_clock(),
             "cuts" => self.trouble.calm_network(),
             "pauses" => self.trouble.calm_process(),
-            name => {
-                let found = self.clients.get_mut(name).ok_or_else(|| anyhow::anyhow!("nothing is called {part:?}"))?;
-                *found = 0;
-            }
+            name => _ = self.clients.insert(workload_called(name)?.name, 0),
         }
         Ok(())
     }

@@ -78,7 +78,9 @@ impl Steps for ReplicationGroup {
             Err(Ambush { node, fault: Fault::Disk }) => self.fail_disk(node).await,
             Err(Ambush { node, fault: Fault::Cut | Fault::Reset }) => self.world.reset_links(node),
             Err(Ambush { node, fault: Fault::Order }) if node != self.primary => self.promote(node).await,
-            Err(Ambush { node, .. }) => self.restart(node).await,
+            Err(Ambush { node, fault: Fault::Kill }) => self.restart_after(node, Crash::Kill).await,
+            Err(Ambush { node, fault: Fault::Power }) => self.restart_after(node, Crash::Power).await,
+            Err(Ambush { node, .. }) => self.restart_after(node, Crash::Shutdown).await,
         }
         self.resume();
     }

@@ -7,9 +7,8 @@ use std::io;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::pause;
-use crate::client::{SimClient, number};
-use crate::random::SeededRandom;
+use super::worker::Worker;
+use crate::client::number;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
 
@@ -33,75 +32,63 @@ struct Mortal {
 }
 
 struct Mortals {
-    world: SimWorld,
-    name: String,
-    client: SimClient,
-    random: SeededRandom,
+    worker: Worker,
     next_number: u64,
     keys: VecDeque<Mortal>,
 }
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, index: u64) {
-    let name = format!("expiry-{index}");
-    let mut mortals = Mortals {
-        client: world.strict_client(),
-        random: SeededRandom::of(world.options.seed, &name),
-        next_number: 0,
-        keys: VecDeque::new(),
-        world,
-        name,
-    };
-    while !mortals.world.is_stopping() {
-        if let Err(error) = mortals.turn().await {
-            mortals.world.connection_failed(&mortals.name, &error);
-        }
-        pause(&mortals.world, &mut mortals.random).await;
+    let worker = Worker::new(&world, format!("expiry-{index}"), world.strict_client());
+    let mut mortals = Mortals { worker, next_number: 0, keys: VecDeque::new() };
+    while !world.is_stopping() {
+        let done = mortals.turn().await;
+        mortals.worker.end_turn(done).await;
     }
 }
 
 impl Mortals {
     async fn turn(&mut self) -> io::Result<()> {
-        if !self.client.is_connected() {
-            self.client.connect().await?;
+        if !self.worker.client.is_connected() {
+            self.worker.client.connect().await?;
             for index in 0..self.keys.len() {
                 self.look(index).await?;
             }
         }
-        if self.keys.is_empty() || self.random.chance(2) {
+        if self.keys.is_empty() || self.worker.random.chance(2) {
             self.write().await
         } else {
-            let index = self.random.index(self.keys.len());
+            let index = self.worker.random.index(self.keys.len());
             self.look(index).await
         }
     }
 
     /// Writes a new key and reads its expiry time.
     async fn write(&mut self) -> io::Result<()> {
-        let key = format!("{{a}}{}:{}", self.name, self.next_number);
+        let key = format!("{{a}}{}:{}", self.worker.name, self.next_number);
         self.next_number += 1;
-        let longest = *self.random.pick(&[20, 500, LIFE_MS_MAX]);
-        let ttl_ms = i64::try_from(self.random.between(1, longest)).unwrap_or(1);
-        let (sent_ns, sent) = (time::monotonic_ns(), self.world.server_clock());
+        let longest = *self.worker.random.pick(&[20, 500, LIFE_MS_MAX]);
+        let ttl_ms = i64::try_from(self.worker.random.between(1, longest)).unwrap_or(1);
+        let (sent_ns, sent) = (time::monotonic_ns(), self.worker.world.server_clock());
         let sent_ms = sent.ms;
         let (ttl, at) = (ttl_ms.to_string(), (sent_ms + ttl_ms).to_string());
         let words = key.as_bytes();
-        let way = self.random.index(3);
+        let way = self.worker.random.index(3);
         let requests: &[&[&[u8]]] = match way {
             0 => &[&[b"SET", words, b"v", b"PX", ttl.as_bytes()]],
             1 => &[&[b"SET", words, b"v", b"PXAT", at.as_bytes()]],
             _ => &[&[b"SET", words, b"v"], &[b"PEXPIRE", words, ttl.as_bytes()]],
         };
-        self.world.trace.note(&self.name, format_args!("{key} way {way} lives {ttl_ms} ms"));
-        self.client.send(requests).await?;
+        self.worker.note(format_args!("{key} way {way} lives {ttl_ms} ms"));
+        self.worker.client.send(requests).await?;
         let mut is_done = true;
         for _ in requests {
-            is_done &= !matches!(self.client.receive().await?, Value::Error(_));
+            is_done &= !matches!(self.worker.client.receive().await?, Value::Error(_));
         }
-        let (acknowledged_ns, acknowledged_ms) = (time::monotonic_ns(), self.world.server_clock().ahead_ms);
-        let dies = self.client.call(&[b"PEXPIRETIME", words]).await?;
-        let told = self.world.server_clock();
-        self.world.trace.note(&self.name, format_args!("{key} dies at {dies:?}"));
+        let (acknowledged_ns, acknowledged_ms) = (time::monotonic_ns(), self.worker.world.server_clock().ahead_ms);
+        let dies = self.worker.client.call(&[b"PEXPIRETIME", words]).await?;
+        let told = self.worker.world.server_clock();
+        self.worker.note(format_args!("{key} dies at {dies:?}"));
         let (Some(dies_ms), true) = (number(&dies), is_done) else { return Ok(()) };
         let earliest = sent_ms + ttl_ms;
         let latest = if way == 1 { earliest } else { acknowledged_ms + ttl_ms };
@@ -110,7 +97,7 @@ impl Mortals {
             -2 if told.latest_ms >= earliest => return Ok(()),
             _ if told.steps != sent.steps => {}
             _ if (earliest..=latest).contains(&dies_ms) => {}
-            _ => self.broken(format_args!("{key} was to die within {earliest}..={latest}, not at {dies_ms}")),
+            _ => self.broken(sent_ns, format_args!("{key} was to die within {earliest}..={latest}, not at {dies_ms}")),
         }
         if self.keys.len() == KEYS_MAX {
             self.keys.pop_front();
@@ -122,37 +109,40 @@ impl Mortals {
     /// Looks whether a key is there exactly as long as it should be.
     async fn look(&mut self, index: usize) -> io::Result<()> {
         let key = self.keys[index].key.clone();
-        let before = self.world.server_clock();
-        self.client.send(&[&[b"GET", key.as_bytes()], &[b"PEXPIRETIME", key.as_bytes()]]).await?;
-        let (value, dies) = (self.client.receive().await?, self.client.receive().await?);
-        let (looked_ns, after) = (time::monotonic_ns(), self.world.server_clock());
-        self.world.trace.note(&self.name, format_args!("{key} is {value:?}, dies at {dies:?}"));
+        let before = self.worker.world.server_clock();
+        self.worker.client.send(&[&[b"GET", key.as_bytes()], &[b"PEXPIRETIME", key.as_bytes()]]).await?;
+        let (value, dies) = (self.worker.client.receive().await?, self.worker.client.receive().await?);
+        let (looked_ns, after) = (time::monotonic_ns(), self.worker.world.server_clock());
+        self.worker.note(format_args!("{key} is {value:?}, dies at {dies:?}"));
         if matches!(value, Value::Error(_)) {
             return Ok(());
         }
         let mortal = &self.keys[index];
-        let survives = self.world.must_survive(mortal.sent_ns, mortal.acknowledged_ns);
+        let survives = self.worker.world.must_survive(mortal.sent_ns, mortal.acknowledged_ns);
         let is_there = matches!(value, Value::Bulk(_));
         let dies_ms = number(&dies).unwrap_or(0);
         let is_steady = before.steps == after.steps;
         if is_there && is_steady && before.ms >= mortal.dies_ms && (mortal.is_atomic || survives) {
-            self.broken(format_args!("{key} is there at {before:?}, but died at {}", mortal.dies_ms));
+            self.broken(mortal.sent_ns, format_args!("{key} is there at {before:?}, but died at {}", mortal.dies_ms));
         }
         if !is_there && after.latest_ms < mortal.dies_ms && survives {
-            self.broken(format_args!("{key} is gone at {after:?}, but lives until {}", mortal.dies_ms));
+            self.broken(mortal.sent_ns, format_args!("{key} is gone at {after:?}, but lives until {}", mortal.dies_ms));
         }
         if let Some(seen_ns) = mortal.seen_dead_ns {
             if after.ms < mortal.dies_ms {
                 tally::reach("an expired key was looked at after the clock stepped back");
             }
             // A paused primary hides the key without deleting it, and the clock of its successor may be behind.
-            if is_there && self.world.nodes.len() == 1 && self.world.must_survive(seen_ns, seen_ns) {
-                self.broken(format_args!("{key} is there at {before:?} again, but was seen dead before"));
+            if is_there && self.worker.world.nodes.len() == 1 && self.worker.world.must_survive(seen_ns, seen_ns) {
+                self.broken(
+                    mortal.sent_ns,
+                    format_args!("{key} is there at {before:?} again, but was seen dead before"),
+                );
             }
         }
         let may_have_lost_it = !mortal.is_atomic && !survives && dies_ms == -1;
         if dies_ms != -2 && dies_ms != mortal.dies_ms && !may_have_lost_it {
-            self.broken(format_args!("{key} dies at {dies_ms}, which was {}", mortal.dies_ms));
+            self.broken(mortal.sent_ns, format_args!("{key} dies at {dies_ms}, which was {}", mortal.dies_ms));
         }
         if !is_there {
             self.keys[index].seen_dead_ns.get_or_insert(looked_ns);
@@ -160,10 +150,10 @@ impl Mortals {
         Ok(())
     }
 
-    fn broken(&self, what: std::fmt::Arguments<'_>) {
+    fn broken(&self, sent_ns: u64, what: std::fmt::Arguments<'_>) {
         // MIGRATE sends the time that a key has left, as in Redis. So the moment of its expiry moves.
-        if !self.world.has_open_slot_since(0) {
-            self.world.find(Finding::Broken, what.to_string());
+        if !self.worker.world.has_open_slot_since(sent_ns) {
+            self.worker.world.find(Finding::Broken, what.to_string());
         }
     }
 }

@@ -8,10 +8,9 @@ use std::io;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::pause;
-use crate::client::{SimClient, number};
+use super::worker::Worker;
+use crate::client::number;
 use crate::judge::model::{self, ALL, COUNT, ModelChange, ModelKeys, SentChange, WriteFate};
-use crate::random::SeededRandom;
 use crate::trouble::TroubleKind;
 use crate::world::{Finding, SimWorld};
 
@@ -25,10 +24,7 @@ const KEYS: [&str; 6] = ["list", "hash", "set", "zset", "string", "stream"];
 const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
 struct Kinds {
-    world: SimWorld,
-    name: String,
-    client: SimClient,
-    random: SeededRandom,
+    worker: Worker,
     next_number: i64,
     /// Part of the key names. The client moves to new keys when their state is uncertain: after a refused change that a
     /// crash may decide, an ambiguous read, or requests that may still run.
@@ -40,57 +36,39 @@ struct Kinds {
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, index: u64) {
-    let name = format!("kinds-{index}");
-    let mut kinds = Kinds {
-        client: world.strict_client_in(world.options.database + index),
-        random: SeededRandom::of(world.options.seed, &name),
-        next_number: 1,
-        generation: 0,
-        before: ModelKeys::default(),
-        steps: Vec::new(),
-        world,
-        name,
-    };
-    while !kinds.world.is_stopping() {
-        kinds.turn().await;
-        pause(&kinds.world, &mut kinds.random).await;
+    let worker = Worker::new(&world, format!("kinds-{index}"), world.strict_client_in(world.options.database + index));
+    let mut kinds = Kinds { worker, next_number: 1, generation: 0, before: ModelKeys::default(), steps: Vec::new() };
+    while !world.is_stopping() {
+        let may_write = kinds.worker.client.is_connected() && !kinds.worker.random.chance(20);
+        let done = if may_write { kinds.write().await } else { kinds.look().await };
+        kinds.worker.end_turn(done).await;
     }
-    while kinds.world.findings().is_empty() {
-        match kinds.look().await {
-            Ok(()) => return,
-            Err(error) => kinds.world.connection_failed(&kinds.name, &error),
-        }
+    while world.findings().is_empty()
+        && let Err(error) = kinds.look().await
+    {
+        world.connection_failed(&kinds.worker.name, &error);
     }
 }
 
 impl Kinds {
-    async fn turn(&mut self) {
-        let done =
-            if self.client.is_connected() && !self.random.chance(20) { self.write().await } else { self.look().await };
-        if let Err(error) = done {
-            self.world.connection_failed(&self.name, &error);
-        }
-    }
-
     fn keys(&self) -> [String; 6] {
-        KEYS.map(|key| format!("{{b}}{}:{}:{key}", self.name, self.generation))
+        KEYS.map(|key| format!("{{b}}{}:{}:{key}", self.worker.name, self.generation))
     }
 
     fn draw(&mut self) -> ModelChange {
         let number = self.next_number;
         self.next_number += 1;
-        let name = *self.random.pick(&NAMES);
-        // The toy has lists and hashes, and no more.
-        match self.random.below(21) {
+        let name = *self.worker.random.pick(&NAMES);
+        match self.worker.random.below(21) {
             0 => ModelChange::Append(number),
             1 => ModelChange::Prepend(number),
             2 => ModelChange::TakeFirst,
             3 => ModelChange::TakeLast,
             4 => ModelChange::SetField(name, number),
             5..7 => {
-                let life_ms = *self.random.pick(&[10, 300, FIELD_LIFE_MS_MAX]);
-                let life_ms = i64::try_from(self.random.below(life_ms)).unwrap_or(0);
-                ModelChange::SetMortalField(name, number, self.world.server_clock().ms + life_ms)
+                let life_ms = *self.worker.random.pick(&[10, 300, FIELD_LIFE_MS_MAX]);
+                let life_ms = i64::try_from(self.worker.random.below(life_ms)).unwrap_or(0);
+                ModelChange::SetMortalField(name, number, self.worker.world.server_clock().ms + life_ms)
             }
             7 => ModelChange::RemoveField(name),
             8 => ModelChange::Count(number),
@@ -100,10 +78,12 @@ impl Kinds {
             12 => ModelChange::AddToRank(name, number % 3),
             13 => ModelChange::RemoveRanked(name),
             14 => ModelChange::TakeLowest,
-            15 if self.random.chance(4) => ModelChange::Clear,
+            15 if self.worker.random.chance(4) => ModelChange::Clear,
             18 => ModelChange::AddEntry(number),
-            19 => ModelChange::RemoveEntry(number - i64::try_from(self.random.between(1, 20)).unwrap_or(1).min(number)),
-            20 => ModelChange::Trim(self.random.index(6)),
+            19 => ModelChange::RemoveEntry(
+                number - i64::try_from(self.worker.random.between(1, 20)).unwrap_or(1).min(number),
+            ),
+            20 => ModelChange::Trim(self.worker.random.index(6)),
             _ => ModelChange::All(number),
         }
     }
@@ -112,25 +92,25 @@ impl Kinds {
         let first = self.steps.len();
         let mut requests = Vec::new();
         let mut last_replies = Vec::new();
-        for _ in 0..self.random.between(1, PIPELINE_MAX) {
+        for _ in 0..self.worker.random.between(1, PIPELINE_MAX) {
             let change = self.draw();
             requests.extend(requests_of(&change, &self.keys()));
             last_replies.push(requests.len());
             self.steps.push(SentChange { change, sent_ns: time::monotonic_ns(), fate: WriteFate::Unknown });
         }
-        self.world.trace.note(&self.name, format_args!("sends {:?}", &self.steps[first..]));
+        self.worker.note(format_args!("sends {:?}", &self.steps[first..]));
         let words: Vec<Vec<&[u8]>> =
             requests.iter().map(|words| words.iter().map(String::as_bytes).collect()).collect();
         let slices: Vec<&[&[u8]]> = words.iter().map(Vec::as_slice).collect();
-        self.client.send(&slices).await?;
+        self.worker.client.send(&slices).await?;
         let (mut received, mut is_refused) = (0, false);
         for (place, last) in last_replies.into_iter().enumerate() {
             let mut reply = Value::Null;
             while received < last {
-                reply = self.client.receive().await?;
+                reply = self.worker.client.receive().await?;
                 received += 1;
             }
-            self.world.trace.note(&self.name, format_args!("{reply:?}"));
+            self.worker.note(format_args!("{reply:?}"));
             let has_error = match &reply {
                 Value::Error(_) => true,
                 Value::Array(replies) => replies.iter().any(|reply| matches!(reply, Value::Error(_))),
@@ -146,15 +126,16 @@ impl Kinds {
 
     /// Reads all keys atomically and checks them.
     async fn look(&mut self) -> io::Result<()> {
-        if !self.client.is_connected() {
-            self.client.connect().await?;
+        if !self.worker.client.is_connected() {
+            self.worker.client.connect().await?;
         }
         let keys = self.keys();
         let [list, hash, set, ranked, string, stream] = keys.each_ref().map(|key| key.as_bytes());
         let mut expiries: Vec<&[u8]> = vec![b"HPEXPIRETIME", hash, b"FIELDS", b"6"];
         expiries.extend(NAMES.iter().chain(&[COUNT, ALL]).map(|name| name.as_bytes()));
-        let sent = self.world.server_clock();
-        self.client
+        let sent = self.worker.world.server_clock();
+        self.worker
+            .client
             .send(&[
                 &[b"MULTI"],
                 &[b"LRANGE", list, b"0", b"-1"],
@@ -169,24 +150,24 @@ impl Kinds {
             .await?;
         let mut reply = Value::Null;
         for _ in 0..9 {
-            reply = self.client.receive().await?;
+            reply = self.worker.client.receive().await?;
         }
         // A field may be gone if its moment was ever there; it may be there if the moment is still to come.
-        let clock = self.world.server_clock();
+        let clock = self.worker.world.server_clock();
         // A clock that was stepped meanwhile may have shown an earlier time than at either end of the read.
         let from_ms = if clock.steps == sent.steps { sent.ms } else { i64::MIN };
         let to_ms = clock.latest_ms;
-        self.world.trace.note(&self.name, format_args!("finds {reply:?}"));
+        self.worker.note(format_args!("finds {reply:?}"));
         match found(&reply) {
             Some(found) => self.judge(&found, from_ms, to_ms),
-            None => self.world.find(Finding::Broken, format!("{} reads {reply:?}", self.name)),
+            None => self.worker.world.find(Finding::Broken, format!("{} reads {reply:?}", self.worker.name)),
         }
         Ok(())
     }
 
     /// The steps, with unanswered ones treated as refused if the disk can refuse writes. Any subset of those may have run.
     fn refusable(&self) -> Cow<'_, [SentChange]> {
-        if !self.world.options.may_refuse_writes() {
+        if !self.worker.world.options.may_refuse_writes() {
             return Cow::Borrowed(&self.steps);
         }
         let refuse = |step: &SentChange| SentChange {
@@ -198,28 +179,29 @@ impl Kinds {
 
     fn judge(&mut self, found: &ModelKeys, from_ms: i64, to_ms: i64) {
         let is_promised = |step: &SentChange| match step.fate {
-            WriteFate::Acknowledged(ns) => self.world.must_survive(step.sent_ns, ns),
+            WriteFate::Acknowledged(ns) => self.worker.world.must_survive(step.sent_ns, ns),
             WriteFate::Unknown | WriteFate::Refused => false,
         };
         let least = self.steps.iter().rposition(is_promised).map_or(0, |last| last + 1);
         // A clock that steps back shows fields again that were past their time.
-        let may_go_back = self.world.nodes.len() > 1 || self.world.options.trouble.kinds.contains(&TroubleKind::Step);
+        let may_go_back =
+            self.worker.world.nodes.len() > 1 || self.worker.world.options.trouble.kinds.contains(&TroubleKind::Step);
         let gone_ms = if may_go_back { i64::MIN } else { from_ms };
         let is_found = |state: &ModelKeys| state.is(found, from_ms, to_ms);
         let judged = model::judge(&self.before, &self.refusable(), least, gone_ms, is_found);
         let Some(held) = judged else {
             let what = format!(
                 "{} holds {found:?}, which is no state from {least} on: {:?} after {:?}",
-                self.name, self.steps, self.before
+                self.worker.name, self.steps, self.before
             );
-            self.world.find(Finding::Broken, what);
+            self.worker.world.find(Finding::Broken, what);
             return;
         };
-        let may_change = held.pending(&self.steps).any(|step| self.world.may_still_come(step.sent_ns));
+        let may_change = held.pending(&self.steps).any(|step| self.worker.world.may_still_come(step.sent_ns));
         let is_certain = held.is_certain && !may_change;
         self.steps.truncate(held.done);
         let is_settled = is_certain && !self.refusable().iter().any(|step| step.fate == WriteFate::Refused);
-        if is_certain && self.world.options.nothing_may_be_lost() {
+        if is_certain && self.worker.world.options.nothing_may_be_lost() {
             (self.before, self.steps) = (held.state, Vec::new());
         } else if !is_settled {
             self.generation += 1;

@@ -6,10 +6,9 @@ use std::io;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::pause;
-use crate::client::{SimClient, number};
+use super::worker::Worker;
+use crate::client::number;
 use crate::judge::model::WriteFate;
-use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
 /// Few keys, so that most writes replace an earlier one.
@@ -26,10 +25,7 @@ struct Sent {
 }
 
 struct LedgerClient {
-    world: SimWorld,
-    name: String,
-    client: SimClient,
-    random: SeededRandom,
+    worker: Worker,
     next_number: i64,
     /// Where a connection that has gone may still be served, the keys are left alone and others taken.
     generation: u64,
@@ -41,52 +37,31 @@ struct LedgerClient {
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, index: u64) {
-    let name = format!("ledger-{index}");
-    let mut ledger = LedgerClient {
-        client: world.strict_client_in(world.options.database + index),
-        random: SeededRandom::of(world.options.seed, &name),
-        next_number: 1,
-        generation: 0,
-        sent: Vec::new(),
-        seen: 0,
-        world,
-        name,
-    };
-    while !ledger.world.is_stopping() {
-        ledger.turn().await;
-        pause(&ledger.world, &mut ledger.random).await;
+    let worker = Worker::new(&world, format!("ledger-{index}"), world.strict_client_in(world.options.database + index));
+    let mut ledger = LedgerClient { worker, next_number: 1, generation: 0, sent: Vec::new(), seen: 0 };
+    while !world.is_stopping() {
+        let done = if ledger.worker.client.is_connected() { ledger.write().await } else { ledger.look().await };
+        ledger.worker.end_turn(done).await;
     }
-    ledger.last_look().await;
+    // The last look is repeated, however often the server still crashes meanwhile.
+    while world.findings().is_empty()
+        && let Err(error) = ledger.look().await
+    {
+        world.connection_failed(&ledger.worker.name, &error);
+    }
 }
 
 impl LedgerClient {
-    async fn turn(&mut self) {
-        let done = if self.client.is_connected() { self.write().await } else { self.look().await };
-        if let Err(error) = done {
-            self.world.connection_failed(&self.name, &error);
-        }
-    }
-
-    /// Reads once more, however often the server still crashes meanwhile.
-    async fn last_look(&mut self) {
-        while self.world.findings().is_empty() {
-            match self.look().await {
-                Ok(()) => return,
-                Err(error) => self.world.connection_failed(&self.name, &error),
-            }
-        }
-    }
-
     fn key(&self, key: usize) -> String {
-        format!("{{a}}{}:{}:{key}", self.name, self.generation)
+        format!("{{a}}{}:{}:{key}", self.worker.name, self.generation)
     }
 
     async fn write(&mut self) -> io::Result<()> {
-        let count = self.random.between(1, PIPELINE_MAX);
+        let count = self.worker.random.between(1, PIPELINE_MAX);
         let first = self.sent.len();
         let mut commands = Vec::new();
         for _ in 0..count {
-            let key = self.random.index(KEYS);
+            let key = self.worker.random.index(KEYS);
             commands.push([b"SET".to_vec(), self.key(key).into_bytes(), self.next_number.to_string().into_bytes()]);
             self.sent.push(Sent {
                 number: self.next_number,
@@ -96,14 +71,14 @@ impl LedgerClient {
             });
             self.next_number += 1;
         }
-        self.world.trace.note(&self.name, format_args!("sends {count} up to {}", self.next_number - 1));
+        self.worker.note(format_args!("sends {count} up to {}", self.next_number - 1));
         let words: Vec<Vec<&[u8]>> =
             commands.iter().map(|command| command.iter().map(Vec::as_slice).collect()).collect();
         let requests: Vec<&[&[u8]]> = words.iter().map(Vec::as_slice).collect();
-        self.client.send(&requests).await?;
+        self.worker.client.send(&requests).await?;
         for sent in first..self.sent.len() {
-            let reply = self.client.receive().await?;
-            self.world.trace.note(&self.name, format_args!("{} {reply:?}", self.sent[sent].number));
+            let reply = self.worker.client.receive().await?;
+            self.worker.note(format_args!("{} {reply:?}", self.sent[sent].number));
             self.sent[sent].fate = match reply {
                 Value::Simple(_) => WriteFate::Acknowledged(time::monotonic_ns()),
                 _ => WriteFate::Refused,
@@ -114,18 +89,18 @@ impl LedgerClient {
 
     /// Reconnects, reads all keys and checks them.
     async fn look(&mut self) -> io::Result<()> {
-        self.client.connect().await?;
+        self.worker.client.connect().await?;
         let keys: Vec<String> = (0..KEYS).map(|key| self.key(key)).collect();
         let mut words: Vec<&[u8]> = vec![b"MGET"];
         words.extend(keys.iter().map(String::as_bytes));
-        let reply = self.client.call(&words).await?;
-        self.world.trace.note(&self.name, format_args!("finds {reply:?}"));
+        let reply = self.worker.client.call(&words).await?;
+        self.worker.note(format_args!("finds {reply:?}"));
         match reply {
             Value::Array(values) if values.len() == KEYS => {
                 let found: Vec<i64> = values.iter().map(|value| number(value).unwrap_or(0)).collect();
                 self.judge(&found);
             }
-            other => self.world.find(Finding::Broken, format!("{} reads {other:?}", self.name)),
+            other => self.worker.world.find(Finding::Broken, format!("{} reads {other:?}", self.worker.name)),
         }
         Ok(())
     }
@@ -135,22 +110,24 @@ impl LedgerClient {
         for (key, &there) in found.iter().enumerate() {
             if !self.may_hold(key, there, last) {
                 let what = format!("{} holds {there}, which no state before {last} does", self.key(key));
-                self.world.find(Finding::Broken, what);
+                self.worker.world.find(Finding::Broken, what);
             }
         }
         let promised = self.sent.iter().filter(|sent| match sent.fate {
-            WriteFate::Acknowledged(ns) => self.world.must_survive(sent.sent_ns, ns),
+            WriteFate::Acknowledged(ns) => self.worker.world.must_survive(sent.sent_ns, ns),
             WriteFate::Unknown | WriteFate::Refused => false,
         });
         let floor = promised.map(|sent| sent.number).max().unwrap_or(0).max(self.seen);
         if last < floor {
-            self.world.find(Finding::Broken, format!("{} lost {floor}: the last that is there is {last}", self.name));
+            self.worker
+                .world
+                .find(Finding::Broken, format!("{} lost {floor}: the last that is there is {last}", self.worker.name));
         }
-        if self.world.options.nothing_may_be_lost() {
+        if self.worker.world.options.nothing_may_be_lost() {
             self.seen = last;
         }
         let may_come = |sent: &Sent| {
-            sent.number > last && sent.fate == WriteFate::Unknown && self.world.may_still_come(sent.sent_ns)
+            sent.number > last && sent.fate == WriteFate::Unknown && self.worker.world.may_still_come(sent.sent_ns)
         };
         if self.sent.iter().any(may_come) {
             (self.generation, self.seen) = (self.generation + 1, 0);
@@ -166,7 +143,7 @@ impl LedgerClient {
                 return true;
             }
             // An unanswered write may have been refused while a later one succeeded.
-            let may_be_refused = sent.fate == WriteFate::Unknown && self.world.options.may_refuse_writes();
+            let may_be_refused = sent.fate == WriteFate::Unknown && self.worker.world.options.may_refuse_writes();
             if sent.fate != WriteFate::Refused && !may_be_refused {
                 return false;
             }

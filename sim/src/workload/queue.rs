@@ -10,7 +10,6 @@ use std::time::Duration;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::pause;
 use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::judge::queue::{FinalQueues, PopOutcome, QueueHistory, QueuePop, QueuePush};
@@ -125,46 +124,34 @@ async fn push_and_note(client: &mut SimClient, push: &[&[u8]], texts: &[String])
 
 /// A client that takes items.
 struct QueueConsumer {
-    world: SimWorld,
+    worker: Worker,
     book: QueueRecorder,
-    name: String,
-    client: SimClient,
-    random: SeededRandom,
 }
 
 /// Takes items until the world stops.
 pub async fn consume(world: SimWorld, book: QueueRecorder, index: u64) {
-    let name = format!("consumer-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
+    let mut worker = Worker::new(&world, format!("consumer-{index}"), world.strict_client());
     // Some take from the first queue alone, some mostly from the others.
-    let favours_first = random.chance(2);
-    let client = world.strict_client();
-    let mut consumer = QueueConsumer { world, book, name, client, random };
-    while !consumer.world.is_stopping() {
-        let done = if consumer.client.is_connected() {
-            consumer.take(favours_first).await
-        } else {
-            consumer.client.connect().await
-        };
-        if let Err(error) = done {
-            consumer.world.connection_failed(&consumer.name, &error);
-        }
-        pause(&consumer.world, &mut consumer.random).await;
+    let favours_first = worker.random.chance(2);
+    let mut consumer = QueueConsumer { worker, book };
+    while consumer.worker.begin_turn().await {
+        let done = consumer.take(favours_first).await;
+        consumer.worker.end_turn(done).await;
     }
 }
 
 impl QueueConsumer {
     async fn take(&mut self, favours_first: bool) -> io::Result<()> {
-        let only_first = if favours_first { !self.random.chance(4) } else { self.random.chance(4) };
-        let timeout_ms = *self.random.pick(&[20, 1000, 2500]);
-        let (queues, is_move) = match (only_first, self.random.index(4)) {
+        let only_first = if favours_first { !self.worker.random.chance(4) } else { self.worker.random.chance(4) };
+        let timeout_ms = *self.worker.random.pick(&[20, 1000, 2500]);
+        let (queues, is_move) = match (only_first, self.worker.random.index(4)) {
             (true, _) => (vec![0], false),
             (false, 0) => (vec![1, 2], false),
             (false, 1) => (vec![2, 1], false),
             (false, 3) => (vec![RANKED], false),
-            (false, _) => (vec![1 + self.random.index(2)], true),
+            (false, _) => (vec![1 + self.worker.random.index(2)], true),
         };
-        self.world.trace.note(&self.name, format_args!("wants {queues:?} in {timeout_ms} ms, moves {is_move}"));
+        self.worker.note(format_args!("wants {queues:?} in {timeout_ms} ms, moves {is_move}"));
         let invoked_ns = time::monotonic_ns();
         let mut pop = QueuePop {
             queues,
@@ -177,7 +164,7 @@ impl QueueConsumer {
         };
         let done = self.wait(&mut pop, timeout_ms).await;
         pop.ended_ns = time::monotonic_ns();
-        self.world.trace.note(&self.name, format_args!("{:?}", pop.outcome));
+        self.worker.note(format_args!("{:?}", pop.outcome));
         self.book.lock().pops.push(pop);
         done
     }
@@ -194,16 +181,16 @@ impl QueueConsumer {
             words.extend(pop.queues.iter().map(|queue| QUEUES[*queue].as_bytes()));
         }
         words.push(timeout.as_bytes());
-        self.client.send(&[&[b"PING"], &words]).await?;
-        self.client.receive().await?;
+        self.worker.client.send(&[&[b"PING"], &words]).await?;
+        self.worker.client.receive().await?;
         pop.arrived_ns = Some(time::monotonic_ns());
-        let leaves_us = self.random.chance(8).then(|| self.random.below(timeout_ms * 1000));
+        let leaves_us = self.worker.random.chance(8).then(|| self.worker.random.below(timeout_ms * 1000));
         let reply = match leaves_us {
-            None => self.client.receive().await?,
-            Some(us) => match time::timeout(Duration::from_micros(us), self.client.receive()).await {
+            None => self.worker.client.receive().await?,
+            Some(us) => match time::timeout(Duration::from_micros(us), self.worker.client.receive()).await {
                 Ok(reply) => reply?,
                 Err(_) => {
-                    self.client.disconnect();
+                    self.worker.client.disconnect();
                     return Ok(());
                 }
             },
@@ -224,7 +211,7 @@ impl QueueConsumer {
     }
 
     fn unexpected(&self, reply: &Value) -> PopOutcome {
-        self.world.find(Finding::Broken, format!("{} gets {reply:?}", self.name));
+        self.worker.world.find(Finding::Broken, format!("{} gets {reply:?}", self.worker.name));
         PopOutcome::Unknown
     }
 }

@@ -11,10 +11,8 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::bank::ACCOUNTS;
-use super::pause;
 use super::session::is_refusal;
-use crate::client::SimClient;
-use crate::random::SeededRandom;
+use super::worker::Worker;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
 
@@ -41,10 +39,7 @@ struct LibraryLoad {
 }
 
 struct Teller {
-    world: SimWorld,
-    name: String,
-    client: SimClient,
-    random: SeededRandom,
+    worker: Worker,
     /// The script's digest, once it is loaded.
     digest: Option<Vec<u8>>,
     /// A library whose fate is unknown may come late; then another is taken.
@@ -55,32 +50,21 @@ struct Teller {
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, index: u64) {
-    let name = format!("teller-{index}");
-    let mut teller = Teller {
-        client: world.strict_client(),
-        random: SeededRandom::of(world.options.seed, &name),
-        digest: None,
-        generation: 0,
-        loads: Vec::new(),
-        next_number: 1,
-        world,
-        name,
-    };
-    while !teller.world.is_stopping() {
-        if let Err(error) = teller.turn().await {
-            teller.world.connection_failed(&teller.name, &error);
-        }
-        pause(&teller.world, &mut teller.random).await;
+    let worker = Worker::new(&world, format!("teller-{index}"), world.strict_client());
+    let mut teller = Teller { worker, digest: None, generation: 0, loads: Vec::new(), next_number: 1 };
+    while !world.is_stopping() {
+        let done = teller.turn().await;
+        teller.worker.end_turn(done).await;
     }
 }
 
 impl Teller {
     async fn turn(&mut self) -> io::Result<()> {
-        if !self.client.is_connected() {
-            return self.client.connect().await;
+        if !self.worker.client.is_connected() {
+            return self.worker.client.connect().await;
         }
-        match self.random.below(16) {
-            0..3 => super::bank::audit(&self.world, &self.name, &mut self.client).await,
+        match self.worker.random.below(16) {
+            0..3 => super::bank::audit(&self.worker.world, &self.worker.name, &mut self.worker.client).await,
             3 => self.kill().await,
             4 => self.load().await,
             5..9 => self.call_function().await,
@@ -97,7 +81,7 @@ impl Teller {
 
     /// The words of a call that begins so.
     fn transfer(&mut self, call: &[&[u8]]) -> Vec<Vec<u8>> {
-        let random = &mut self.random;
+        let random = &mut self.worker.random;
         let from = random.index(ACCOUNTS.len());
         let to = (from + 1 + random.index(ACCOUNTS.len() - 1)) % ACCOUNTS.len();
         let (from, to) = (ACCOUNTS[from].as_bytes(), ACCOUNTS[to].as_bytes());
@@ -111,14 +95,14 @@ impl Teller {
             let thoughts = if random.chance(6) { *random.pick(&THOUGHTS) } else { 0 };
             words.push(thoughts.to_string().into_bytes());
         }
-        words.push(if random.chance(4) { format!("stamp:{}", self.name).into_bytes() } else { Vec::new() });
+        words.push(if random.chance(4) { format!("stamp:{}", self.worker.name).into_bytes() } else { Vec::new() });
         words
     }
 
     async fn ask(&mut self, words: &[Vec<u8>]) -> io::Result<Value> {
         let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-        let reply = self.client.call(&words).await?;
-        self.world.trace.note(&self.name, format_args!("{:?} {reply:?}", words.get(2..)));
+        let reply = self.worker.client.call(&words).await?;
+        self.worker.note(format_args!("{:?} {reply:?}", words.get(2..)));
         self.look_at_error(&reply);
         Ok(reply)
     }
@@ -126,9 +110,9 @@ impl Teller {
     fn look_at_error(&self, reply: &Value) {
         let Value::Error(text) = reply else { return };
         let text = String::from_utf8_lossy(text);
-        let is_refused = self.world.nodes.len() > 1 && is_refusal(reply);
+        let is_refused = self.worker.world.nodes.len() > 1 && is_refusal(reply);
         if !is_refused && !USUAL_ERRORS.iter().any(|usual| text.contains(usual)) {
-            self.world.find(Finding::Broken, format!("{}'s script ends with {text}", self.name));
+            self.worker.world.find(Finding::Broken, format!("{}'s script ends with {text}", self.worker.name));
         }
         if text.contains("Script killed") {
             tally::reach("a script was killed");
@@ -138,14 +122,16 @@ impl Teller {
     fn expect_one(&self, reply: &Value) {
         match reply {
             Value::Integer(1) | Value::Error(_) => {}
-            other => self.world.find(Finding::Broken, format!("{} gets {other:?} from a script", self.name)),
+            other => {
+                self.worker.world.find(Finding::Broken, format!("{} gets {other:?} from a script", self.worker.name))
+            }
         }
     }
 
     async fn call_digest(&mut self) -> io::Result<()> {
         let Some(digest) = self.digest.clone() else {
             let script = format!("{TRANSFER} return 1");
-            if let Value::Bulk(digest) = self.client.call(&[b"SCRIPT", b"LOAD", script.as_bytes()]).await? {
+            if let Value::Bulk(digest) = self.worker.client.call(&[b"SCRIPT", b"LOAD", script.as_bytes()]).await? {
                 self.digest = Some(digest);
             }
             return Ok(());
@@ -163,12 +149,12 @@ impl Teller {
         let script = format!("{TRANSFER} return 1");
         let transfers = [(); 2].map(|()| self.transfer(&[b"EVAL", script.as_bytes()]));
         let [one, two] = transfers.each_ref().map(|words| words.iter().map(Vec::as_slice).collect::<Vec<&[u8]>>());
-        self.client.send(&[&[b"MULTI"], &one, &two, &[b"EXEC"]]).await?;
+        self.worker.client.send(&[&[b"MULTI"], &one, &two, &[b"EXEC"]]).await?;
         let mut reply = Value::Null;
         for _ in 0..4 {
-            reply = self.client.receive().await?;
+            reply = self.worker.client.receive().await?;
         }
-        self.world.trace.note(&self.name, format_args!("EXEC of two scripts {reply:?}"));
+        self.worker.note(format_args!("EXEC of two scripts {reply:?}"));
         self.look_at_error(&reply);
         match &reply {
             Value::Array(replies) => replies.iter().for_each(|reply| {
@@ -183,19 +169,19 @@ impl Teller {
     /// Tries to kill whatever script or function runs.
     async fn kill(&mut self) -> io::Result<()> {
         let kind: [&[u8]; 2] = [b"SCRIPT", b"FUNCTION"];
-        let kind = kind[self.random.index(2)];
-        let reply = self.client.call(&[kind, b"KILL"]).await?;
-        self.world.trace.note(&self.name, format_args!("KILL {reply:?}"));
+        let kind = kind[self.worker.random.index(2)];
+        let reply = self.worker.client.call(&[kind, b"KILL"]).await?;
+        self.worker.note(format_args!("KILL {reply:?}"));
         match &reply {
             Value::Simple(text) if text == b"OK" => {}
             Value::Error(text) if text.starts_with(b"NOTBUSY") || text.starts_with(b"UNKILLABLE") => {}
-            other => self.world.find(Finding::Broken, format!("{} gets {other:?} from KILL", self.name)),
+            other => self.worker.world.find(Finding::Broken, format!("{} gets {other:?} from KILL", self.worker.name)),
         }
         Ok(())
     }
 
     fn function(&self) -> String {
-        format!("transfer_{}_{}", self.name.replace('-', "_"), self.generation)
+        format!("transfer_{}_{}", self.worker.name.replace('-', "_"), self.generation)
     }
 
     /// Loads the library with the next number.
@@ -206,8 +192,8 @@ impl Teller {
             "#!lua name={function}\nredis.register_function('{function}', function(keys, ARGV) {TRANSFER} return {number} end)"
         );
         self.loads.push(LibraryLoad { number, sent_ns: time::monotonic_ns(), acknowledged_ns: None });
-        let reply = self.client.call(&[b"FUNCTION", b"LOAD", b"REPLACE", text.as_bytes()]).await;
-        self.world.trace.note(&self.name, format_args!("FUNCTION LOAD of number {number} {reply:?}"));
+        let reply = self.worker.client.call(&[b"FUNCTION", b"LOAD", b"REPLACE", text.as_bytes()]).await;
+        self.worker.note(format_args!("FUNCTION LOAD of number {number} {reply:?}"));
         match reply? {
             Value::Bulk(name) if name == function.as_bytes() => {
                 if let Some(load) = self.loads.last_mut() {
@@ -215,7 +201,10 @@ impl Teller {
                 }
             }
             Value::Error(_) => {}
-            other => self.world.find(Finding::Broken, format!("{} gets {other:?} from FUNCTION LOAD", self.name)),
+            other => self
+                .worker
+                .world
+                .find(Finding::Broken, format!("{} gets {other:?} from FUNCTION LOAD", self.worker.name)),
         }
         Ok(())
     }
@@ -230,7 +219,8 @@ impl Teller {
         let words = self.transfer(&[b"FCALL", function.as_bytes()]);
         let reply = self.ask(&words).await?;
         let survives = |load: &&LibraryLoad| {
-            load.acknowledged_ns.is_some_and(|acknowledged_ns| self.world.must_survive(load.sent_ns, acknowledged_ns))
+            load.acknowledged_ns
+                .is_some_and(|acknowledged_ns| self.worker.world.must_survive(load.sent_ns, acknowledged_ns))
         };
         let least = self.loads.iter().rfind(survives).map_or(0, |load| load.number);
         let is_right = match &reply {
@@ -239,8 +229,9 @@ impl Teller {
             _ => false,
         };
         if !is_right {
-            let what = format!("{} gets {reply:?} from a function of which number {least} was promised", self.name);
-            self.world.find(Finding::Broken, what);
+            let what =
+                format!("{} gets {reply:?} from a function of which number {least} was promised", self.worker.name);
+            self.worker.world.find(Finding::Broken, what);
         }
         Ok(())
     }

@@ -10,8 +10,7 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::pause;
 use super::worker::Worker;
-use crate::client::{SimClient, number};
-use crate::random::SeededRandom;
+use crate::client::number;
 use crate::world::{Finding, SimWorld};
 
 /// How many keys each writer has.
@@ -46,30 +45,18 @@ pub async fn write(world: SimWorld, written: LastWrites, index: u64) {
 
 /// Reads and keeps until the world stops.
 pub async fn read(world: SimWorld, written: LastWrites, index: u64) {
-    let name = format!("tracking-{index}");
-    let mut reader = CachingReader {
-        random: SeededRandom::of(world.options.seed, &name),
-        client: world.strict_client(),
-        kept: BTreeMap::new(),
-        world,
-        written,
-        name,
-    };
-    while !reader.world.is_stopping() {
-        if let Err(error) = reader.live().await {
-            reader.world.connection_failed(&reader.name, &error);
-        }
-        reader.client.disconnect();
-        pause(&reader.world, &mut reader.random).await;
+    let worker = Worker::new(&world, format!("tracking-{index}"), world.strict_client());
+    let mut reader = CachingReader { worker, written, kept: BTreeMap::new() };
+    while !world.is_stopping() {
+        let done = reader.live().await;
+        reader.worker.client.disconnect();
+        reader.worker.end_turn(done).await;
     }
 }
 
 struct CachingReader {
-    world: SimWorld,
+    worker: Worker,
     written: LastWrites,
-    name: String,
-    client: SimClient,
-    random: SeededRandom,
     kept: BTreeMap<String, i64>,
 }
 
@@ -77,30 +64,30 @@ impl CachingReader {
     /// The life of a connection, with which everything kept ends.
     async fn live(&mut self) -> io::Result<()> {
         self.kept.clear();
-        self.client.connect().await?;
+        self.worker.client.connect().await?;
         self.call(&[b"HELLO", b"3"]).await?;
         let tracked = self.call(&[b"CLIENT", b"TRACKING", b"ON"]).await?;
         if tracked != Value::Simple(b"OK".to_vec()) {
             return Ok(());
         }
-        for _ in 0..self.random.between(1, 60) {
-            if self.world.is_stopping() {
+        for _ in 0..self.worker.random.between(1, 60) {
+            if self.worker.world.is_stopping() {
                 break;
             }
-            if self.random.chance(3) {
+            if self.worker.random.chance(3) {
                 self.check().await?;
             } else {
                 self.look().await?;
             }
-            pause(&self.world, &mut self.random).await;
+            pause(&self.worker.world, &mut self.worker.random).await;
         }
         Ok(())
     }
 
     async fn look(&mut self) -> io::Result<()> {
-        let key = key(self.random.below(2), self.random.below(KEYS));
+        let key = key(self.worker.random.below(2), self.worker.random.below(KEYS));
         let reply = self.call(&[b"GET", key.as_bytes()]).await?;
-        self.world.trace.note(&self.name, format_args!("keeps {key} {reply:?}"));
+        self.worker.note(format_args!("keeps {key} {reply:?}"));
         match reply {
             Value::Bulk(_) => _ = self.kept.insert(key, number(&reply).unwrap_or(0)),
             _ => _ = self.kept.remove(&key),
@@ -113,15 +100,16 @@ impl CachingReader {
         let before = self.written.lock().clone();
         self.call(&[b"PING"]).await?;
         // A crash or a promotion may have lost earlier writes. A former primary may not have heard of a later one.
-        let lost_ns = self.world.crashes().iter().map(|crash| crash.ns).chain(self.world.losses_ns()).max();
+        let lost_ns =
+            self.worker.world.crashes().iter().map(|crash| crash.ns).chain(self.worker.world.losses_ns()).max();
         for (key, value) in &self.kept {
             if let Some(&(newer, sent_ns, node)) = before.get(key)
                 && newer > *value
                 && Some(sent_ns) > lost_ns
-                && node == self.client.node()
+                && node == self.worker.client.node()
             {
-                let what = format!("{} still keeps {value} of {key}, where {newer} had been written", self.name);
-                self.world.find(Finding::Broken, what);
+                let what = format!("{} still keeps {value} of {key}, where {newer} had been written", self.worker.name);
+                self.worker.world.find(Finding::Broken, what);
             }
         }
         Ok(())
@@ -129,9 +117,9 @@ impl CachingReader {
 
     /// Sends a request and handles invalidations until its reply arrives.
     async fn call(&mut self, words: &[&[u8]]) -> io::Result<Value> {
-        self.client.send(&[words]).await?;
+        self.worker.client.send(&[words]).await?;
         loop {
-            match self.client.receive().await? {
+            match self.worker.client.receive().await? {
                 Value::Push(parts) => self.told(&parts),
                 reply => return Ok(reply),
             }
@@ -139,7 +127,7 @@ impl CachingReader {
     }
 
     fn told(&mut self, parts: &[Value]) {
-        self.world.trace.note(&self.name, format_args!("is told {parts:?}"));
+        self.worker.note(format_args!("is told {parts:?}"));
         match parts {
             [Value::Bulk(kind), Value::Array(keys)] if kind == b"invalidate" => {
                 for key in keys {
@@ -149,7 +137,7 @@ impl CachingReader {
                 }
             }
             [Value::Bulk(kind), Value::Null] if kind == b"invalidate" => self.kept.clear(),
-            other => self.world.find(Finding::Broken, format!("{} is told {other:?}", self.name)),
+            other => self.worker.world.find(Finding::Broken, format!("{} is told {other:?}", self.worker.name)),
         }
     }
 }

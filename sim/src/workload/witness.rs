@@ -14,9 +14,7 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::pause;
 use super::worker::Worker;
-use crate::client::SimClient;
 use crate::options::DurabilityMode;
-use crate::random::SeededRandom;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
 
@@ -77,26 +75,22 @@ struct Fact {
 }
 
 struct Witness {
-    world: SimWorld,
-    name: String,
-    client: SimClient,
-    random: SeededRandom,
+    worker: Worker,
     facts: VecDeque<Fact>,
 }
 
 /// Learns of keys until the world stops: by reading if `index` is even, else as a subscriber.
 pub async fn watch(world: SimWorld, latest: Latest, index: u64) {
-    let name = format!("witness-{index}");
-    let (client, random) = (world.strict_client_in(DATABASE), SeededRandom::of(world.options.seed, &name));
-    let mut witness = Witness { world, name, client, random, facts: VecDeque::new() };
-    while !witness.world.is_stopping() {
+    let worker = Worker::new(&world, format!("witness-{index}"), world.strict_client_in(DATABASE));
+    let mut witness = Witness { worker, facts: VecDeque::new() };
+    while !world.is_stopping() {
         let watched = match witness.look_again().await {
             Ok(()) if index.is_multiple_of(2) => witness.read(&latest).await,
             Ok(()) => witness.listen().await,
             failed => failed,
         };
         if let Err(error) = watched {
-            witness.world.connection_failed(&witness.name, &error);
+            world.connection_failed(&witness.worker.name, &error);
         }
     }
 }
@@ -106,13 +100,13 @@ impl Witness {
         if self.facts.iter().any(|fact| fact.key == key) {
             return;
         }
-        self.world.trace.note(&self.name, format_args!("learns of {}", key.escape_ascii()));
-        let options = &self.world.options;
+        self.worker.note(format_args!("learns of {}", key.escape_ascii()));
+        let options = &self.worker.world.options;
         let writes_first = options.mode != DurabilityMode::Deferred && !options.faults.may_hold_up();
-        let is_due = writes_first && options.nodes == 1 && self.world.may_still_come(asked_ns);
-        if is_due && !self.world.primary().platter.contains(key) {
-            let what = format!("{} learns of {}, which is in no file yet", self.name, key.escape_ascii());
-            self.world.find(Finding::Broken, what);
+        let is_due = writes_first && options.nodes == 1 && self.worker.world.may_still_come(asked_ns);
+        if is_due && !self.worker.world.primary().platter.contains(key) {
+            let what = format!("{} learns of {}, which is in no file yet", self.worker.name, key.escape_ascii());
+            self.worker.world.find(Finding::Broken, what);
         }
         self.facts.push_front(Fact { key: key.to_vec(), asked_ns, learned_ns: time::monotonic_ns() });
         self.facts.truncate(REMEMBERED);
@@ -120,16 +114,16 @@ impl Witness {
 
     /// Connects anew and judges that what it has learned is still true.
     async fn look_again(&mut self) -> io::Result<()> {
-        self.client.connect().await?;
+        self.worker.client.connect().await?;
         while let Some(fact) = self.facts.front() {
-            let reply = self.client.call(&[b"EXISTS", &fact.key]).await?;
-            if self.world.must_survive(fact.asked_ns, fact.learned_ns) {
-                if !self.world.may_still_come(fact.asked_ns) {
+            let reply = self.worker.client.call(&[b"EXISTS", &fact.key]).await?;
+            if self.worker.world.must_survive(fact.asked_ns, fact.learned_ns) {
+                if !self.worker.world.may_still_come(fact.asked_ns) {
                     tally::reach("a witness looked again after a crash");
                 }
                 if reply == Value::Integer(0) {
-                    let what = format!("{} learned of {}, which is gone", self.name, fact.key.escape_ascii());
-                    self.world.find(Finding::Broken, what);
+                    let what = format!("{} learned of {}, which is gone", self.worker.name, fact.key.escape_ascii());
+                    self.worker.world.find(Finding::Broken, what);
                 }
             }
             self.facts.pop_front();
@@ -138,38 +132,38 @@ impl Witness {
     }
 
     async fn read(&mut self, latest: &Latest) -> io::Result<()> {
-        while !self.world.is_stopping() {
+        while !self.worker.world.is_stopping() {
             let number = latest.load(Relaxed);
             // A write of several shards must hold back a read of only one.
-            let is_narrow = self.world.options.scenario.is_sound() && self.random.chance(2);
-            let mut keys = [key(number), key(if is_narrow { number } else { self.random.bits() })];
+            let is_narrow = self.worker.world.options.scenario.is_sound() && self.worker.random.chance(2);
+            let mut keys = [key(number), key(if is_narrow { number } else { self.worker.random.bits() })];
             // The reply must wait for the new key, whether that is looked up first or last.
             let place = usize::from(!number.is_multiple_of(3));
             keys.swap(0, place);
             let asked_ns = time::monotonic_ns();
-            if let Value::Array(values) = self.client.call(&[b"MGET", &keys[0], &keys[1]]).await?
+            if let Value::Array(values) = self.worker.client.call(&[b"MGET", &keys[0], &keys[1]]).await?
                 && let Some(Value::Bulk(_)) = values.get(place)
             {
                 self.learn(&keys[place], asked_ns);
             }
-            pause(&self.world, &mut self.random).await;
+            pause(&self.worker.world, &mut self.worker.random).await;
         }
         Ok(())
     }
 
     async fn listen(&mut self) -> io::Result<()> {
         let asked_ns = time::monotonic_ns();
-        self.client.call(&[b"CONFIG", b"SET", b"notify-keyspace-events", b"E$"]).await?;
-        self.client.call(&[b"SUBSCRIBE", *self.random.pick(&[CHANNEL, EVENTS])]).await?;
-        while !self.world.is_stopping() {
+        self.worker.client.call(&[b"CONFIG", b"SET", b"notify-keyspace-events", b"E$"]).await?;
+        self.worker.client.call(&[b"SUBSCRIBE", *self.worker.random.pick(&[CHANNEL, EVENTS])]).await?;
+        while !self.worker.world.is_stopping() {
             // The reply to PING ends the wait when no author is left.
-            self.client.send(&[&[b"PING"]]).await?;
-            while let Value::Array(parts) = self.client.receive().await?
+            self.worker.client.send(&[&[b"PING"]]).await?;
+            while let Value::Array(parts) = self.worker.client.receive().await?
                 && let [_, _, Value::Bulk(key)] = parts.as_slice()
             {
                 self.learn(key, asked_ns);
             }
-            pause(&self.world, &mut self.random).await;
+            pause(&self.worker.world, &mut self.worker.random).await;
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! The loop that most clients of the workloads share: connect, take a turn, think.
 
+use std::fmt::Display;
 use std::io;
 
 use super::pause;
@@ -30,6 +31,11 @@ impl Worker {
             self.end_turn(connected).await;
         }
         false
+    }
+
+    /// Adds an event to the trace.
+    pub fn note(&self, what: impl Display) {
+        self.world.trace.note(&self.name, what);
     }
 
     /// Judges how the turn has ended, and waits for the next.

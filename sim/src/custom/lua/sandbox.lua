@@ -178,15 +178,18 @@ function env.xpcall(body, handler)
 end
 
 -- The library raises userdata, which env.pcall would take for an exceeded limit.
-env.cjson = host.cjson
-for _, name in ipairs { "encode", "decode" } do
-  local convert = host.cjson[name]
-  env.cjson[name] = function(...)
-    local is_fine, result = pcall(convert, ...)
-    need(is_fine, "%s", is_fine or tostring(result):match("[^\n]*"))
-    return result
+local function with_plain_errors(library)
+  local wrapped = {}
+  for name, call in pairs(library) do
+    wrapped[name] = type(call) ~= "function" and call or function(...)
+      local is_fine, result = pcall(call, ...)
+      need(is_fine, "%s", is_fine or tostring(result):match("[^\n]*"))
+      return name == "new" and with_plain_errors(result) or result
+    end
   end
+  return wrapped
 end
+env.cjson = with_plain_errors(host.cjson)
 
 function sandbox.read(path)
   need(type(path) == "string", "a file's name is a string, not %s", type(path))
@@ -206,7 +209,7 @@ function sandbox.run(path, text)
 end
 
 local LOADING = {}
-local modules = { cjson = host.cjson }
+local modules = { cjson = env.cjson }
 
 function env.require(name)
   need(type(name) == "string", "require needs a name")

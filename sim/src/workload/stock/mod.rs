@@ -24,10 +24,12 @@ use simurgh_protocol::resp::decode::Value;
 
 use crate::busy;
 use crate::client::{number, text};
+use crate::engine::disk::judges_walks;
 use crate::options::Course;
 use crate::request::{self, Request};
 use crate::swarm::plan::PASSWORD;
-use crate::world::SimWorld;
+use crate::tally;
+use crate::world::{Finding, SimWorld};
 use items::Item;
 pub use record::StockRecorder;
 use reference::Reference;
@@ -55,15 +57,20 @@ struct Keeper {
 /// Runs the client until the world stops.
 pub async fn run(world: SimWorld, recorder: StockRecorder) {
     let mut keeper = Keeper::new(&world, &recorder, "stock");
-    let mut turns = 0;
+    let (mut turns, mut is_defined) = (0, world.options.has_cluster_mode());
     while keeper.pause(turns).await {
         if keeper.session.connect().await.is_none() {
             continue;
         }
-        if turns == 0 && !world.options.has_cluster_mode() {
+        if !is_defined {
             let [index, library] = DEFINITIONS;
             let library = library.split('|').map(|word| word.as_bytes().to_vec()).collect();
-            keeper.session.exchange(&[request::parse("SELECT 0"), request::parse(index), library]).await;
+            let replies = keeper.session.exchange(&[request::parse("SELECT 0"), request::parse(index), library]).await;
+            let is_there = |reply: &Value| !matches!(reply, Value::Error(_)) || text(reply).contains("already exists");
+            is_defined = replies.is_some_and(|replies| replies.iter().all(is_there));
+        }
+        if keeper.items.iter().all(|item| item.is_made) {
+            tally::reach(tally::STOCKED);
         }
         turns += 1;
         let random = &mut keeper.session.random;
@@ -86,9 +93,11 @@ pub async fn look(world: SimWorld, recorder: StockRecorder) {
     let mut keeper = Keeper::new(&world, &recorder, "last look at the stock");
     let reference = keeper.reference.take();
     for index in (0..keeper.items.len()).filter(|index| recorder.has_item(*index)) {
-        for _ in 0..LAST_TRIES {
+        for attempt in 1..=LAST_TRIES {
             if keeper.session.connect().await.is_some() && keeper.look(index).await.is_some() {
                 break;
+            } else if attempt == LAST_TRIES && !matches!(world.options.course, Course::Swarm | Course::Mishaps) {
+                world.find(Finding::Stuck, format!("{} cannot be read in the end", keeper.items[index].state_key()));
             }
         }
     }
@@ -197,18 +206,20 @@ impl Keeper {
             let needs = request::spec(&request::parse(&line))?.needs;
             // A range of samples or bits is read in one pass, and the index reads the fields of a changed hash.
             let is_planned = matches!(needs, NamedElements | Ends | Range | Draws)
-                && !["TS.", "BITCOUNT", "BITPOS"].iter().any(|name| line.starts_with(name))
+                && !["TS.RANGE", "TS.REVRANGE", "TS.ALTER", "BITCOUNT", "BITPOS"]
+                    .iter()
+                    .any(|name| line.starts_with(name))
                 && (self.items[index].kind.name, self.items[index].database) != ("hash", 0);
             let lines = [format!("GET {}", self.items[index].state_key()), line];
-            // An audit or an expiry may read a page at the same time, but not each time.
+            // An expiry may read a page at the same time, but not each time.
             for attempt in 0..6 {
                 server.store.want_checkpoint();
                 time::sleep(Duration::from_millis(20)).await;
                 if let Some(mut held) = busy::try_hold(&server, server.store.shards.all()) {
                     server.store.shards.all().iter().for_each(|shard| _ = held.get(shard).drop_all(&mut Vec::new()));
                 }
-                let (before, replies) = (stalls()?, self.send(index, &lines).await?);
-                let has_stalled = is_planned && stalls()? > before;
+                let (before, walks, replies) = (stalls()?, judges_walks(), self.send(index, &lines).await?);
+                let has_stalled = is_planned && stalls()? > before && judges_walks() == walks;
                 self.compare(index, &lines, &replies).await;
                 if !has_stalled {
                     break;
