@@ -93,7 +93,8 @@ impl Invariants {
             }
             GroupFact::EpochBegun { node, members, is_unanimous, start, after } => {
                 let needed = if *is_unanimous { members.len() } else { majority_of(members.len()) };
-                self.judge_promises(*start).and_then(|()| self.judge_epoch(*node, (members, needed), *start, *after))
+                self.judge_promises(*start, *after)
+                    .and_then(|()| self.judge_epoch(*node, (members, needed), *start, *after))
             }
             GroupFact::Acknowledged { node, epoch } => {
                 let has_promised = self.promises.range(epoch + 1..).any(|(_, nodes)| nodes.contains(node));
@@ -139,7 +140,7 @@ impl Invariants {
     }
 
     /// After an election, no earlier epoch may have a majority left that has not promised. It could still commit.
-    fn judge_promises(&self, EpochStart { group, epoch, .. }: EpochStart) -> Verdict {
+    fn judge_promises(&self, EpochStart { group, epoch, .. }: EpochStart, after: Option<LogPlace>) -> Verdict {
         let Some(promises) = self.promises.get(&epoch) else { return Ok(()) };
         for (earlier, facts) in self.epochs.range(..epoch).rev().filter(|(_, facts)| facts.group == group) {
             let is_fenced = facts.members.difference(promises).count() < facts.needed;
@@ -147,7 +148,8 @@ impl Invariants {
                 format!("I9: epoch {epoch} begins while a majority of epoch {earlier} has not promised")
             })?;
             // The start of a unanimous epoch has fenced the earlier ones, and its members know that.
-            if facts.committed.is_some() || facts.needed > majority_of(facts.members.len()) {
+            let is_entered = facts.needed == facts.members.len() && after.is_some_and(|it| it.end.epoch == *earlier);
+            if facts.committed.is_some() || is_entered || facts.needed > majority_of(facts.members.len()) {
                 break;
             }
         }

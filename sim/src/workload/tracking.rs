@@ -16,12 +16,15 @@ use crate::world::{Finding, SimWorld};
 /// How many keys each writer has.
 const KEYS: u64 = 3;
 
-/// Each key's last acknowledged value, with its send time and its node.
+/// An acknowledged value, with its send time and its node.
+type Written = (i64, u64, usize);
+
+/// Each key's last write.
 #[derive(Debug, Clone, Default)]
-pub struct LastWrites(Arc<Mutex<BTreeMap<String, (i64, u64, usize)>>>);
+pub struct LastWrites(Arc<Mutex<BTreeMap<String, Written>>>);
 
 impl LastWrites {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (i64, u64, usize)>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Written>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
