@@ -146,7 +146,7 @@ impl PagedString {
             part.extend_from_slice(piece);
             true
         });
-        read.expect("the server stops in the middle of a command, because a page cannot be read");
+        read.unwrap_or_else(|_| self.tree.note_failed_read());
         part
     }
 

@@ -8,7 +8,7 @@ use simurgh_node::client::Client;
 use simurgh_node::execution::commit::catch_up_indexes;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_storage::cold::Need;
+use simurgh_storage::cold::{LoadError, Need, read_checked};
 use simurgh_storage::values::stream::Stream;
 use simurgh_storage::{Collection, EntryRef, Shards};
 use simurgh_store::indexes::encode_catalog;
@@ -38,10 +38,19 @@ fn push(bytes: &mut Vec<u8>, part: &[u8]) {
     bytes.extend_from_slice(part);
 }
 
+/// Whether these parts of a hash's field name a time that has passed.
+fn has_expired(parts: &[&[u8]], now_ms: i64) -> bool {
+    parts.get(2).and_then(|at| parse_i64(at)).is_some_and(|at| at <= now_ms)
+}
+
 /// Whether the key is still there at `now_ms`. A hash ends with its last field.
 fn is_live(entry: EntryRef<'_>, now_ms: i64) -> bool {
-    let has_no_fields =
-        matches!(entry.collection().as_deref(), Some(Collection::Hash(hash)) if hash.live_len(now_ms) == 0);
+    let mut has_no_fields = false;
+    // A count of the live fields would need their pages in memory.
+    if let Some(collection) = entry.collection().filter(|it| it.next_field_expiry().is_some_and(|at| at <= now_ms)) {
+        has_no_fields = true;
+        collection.for_each(&mut |parts| has_no_fields &= has_expired(parts, now_ms));
+    }
     entry.expires_at().is_none_or(|at| at > now_ms) && !has_no_fields
 }
 
@@ -64,9 +73,7 @@ fn of_elements(collection: &Collection, now_ms: i64) -> Digest {
     let is_ordered = matches!(collection, Collection::List(_) | Collection::Stream(_));
     let (mut digest, mut chain) = (Digest::default(), Vec::new());
     collection.for_each(&mut |parts| {
-        if let (Collection::Hash(_), [_, _, expires_at]) = (collection, parts)
-            && parse_i64(expires_at).is_some_and(|at| at <= now_ms)
-        {
+        if matches!(collection, Collection::Hash(_)) && has_expired(parts, now_ms) {
             return;
         }
         let mut bytes = std::mem::take(&mut chain);
@@ -149,8 +156,10 @@ pub(super) fn values(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shar
         let index = client.node.store.layout.shard_of(&key);
         shards.shard(index).database_mut(client.session.database).load(&key, Need::Value)?;
         let entry = shards.shard(index).database(client.session.database).get(&key);
-        let entry = entry.filter(|entry| is_live(*entry, client.batch.now_ms));
-        digests.push(entry.map_or_else(Digest::default, |entry| of_value(entry, Vec::new(), client.batch.now_ms)));
+        let now_ms = client.batch.now_ms;
+        let of_live = |entry: EntryRef<'_>| is_live(entry, now_ms).then(|| of_value(entry, Vec::new(), now_ms));
+        let digest = entry.map(|entry| read_checked(entry, of_live)).transpose().map_err(LoadError::from)?;
+        digests.push(digest.flatten().unwrap_or_default());
     }
     // A key that cannot be read gives an error in place of the whole array.
     client.reply.array(digests.len());

@@ -2,15 +2,15 @@
 //!
 //! A step merges a range of heads with the changed keys of that range, and memory wins. It reads with its shard held.
 
-use super::{ColdKeys, LoadError, Stub, Tier};
+use super::{ColdKeys, LoadError, Stub};
 use crate::cold::values::head_of_stub;
 use crate::database::Database;
 use simurgh_engines::{Error, Record, View};
 use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
 use simurgh_protocol::planted;
+use simurgh_values::collection::Collection;
 use simurgh_values::entry::EntryRef;
-use simurgh_values::paged::PageTree;
 use simurgh_values::primitives::key_hash::{Key, SLOTS, slot_of};
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering::Relaxed;
@@ -90,13 +90,12 @@ fn end_after(hashes: impl Iterator<Item = u64>, limit: usize) -> Option<u64> {
     positions.find(|position| *position != last)
 }
 
-/// Reads all pages of an entry, because a walk over its elements has no way to report an error.
-fn check_pages(tier: &Tier, view: &dyn View, entry: EntryRef<'_>) -> Result<(), Error> {
-    let Some(mut walk) = entry.collection().and_then(|collection| collection.pages().map(PageTree::walk)) else {
-        return Ok(());
-    };
-    while walk.next_leaf(|wanted| tier.read_page(view, wanted))?.is_some() {}
-    Ok(())
+/// Runs a walk over an entry's elements, which has no way of its own to report a page that cannot be read.
+pub fn read_checked<R>(entry: EntryRef<'_>, walk: impl FnOnce(EntryRef<'_>) -> R) -> Result<R, Error> {
+    match entry.collection().as_deref().and_then(Collection::pages) {
+        Some(tree) => tree.checked(|| walk(entry)).ok_or_else(|| Error::Io("a page cannot be read".to_owned())),
+        None => Ok(walk(entry)),
+    }
 }
 
 fn hash_of(record: &Record) -> u64 {
@@ -214,7 +213,8 @@ impl Database {
         Ok(())
     }
 
-    /// Calls `with` for every key with its value, with or without an engine. A cold value is built and freed again.
+    /// Calls `with` for every key with its value, with or without an engine. A cold value is built and freed again. After an
+    /// error, the last value may have been incomplete.
     pub fn for_each_value(&self, mut with: impl FnMut(EntryRef<'_>)) -> Result<(), LoadError> {
         let Some((cold, space)) = self.cold.as_ref().zip(self.space()) else {
             self.for_each(with);
@@ -231,11 +231,11 @@ impl Database {
                     (Some((entry, Some(stub))), _) => head_of_stub(entry, &stub),
                     (None, Walked::Stored(_, head)) => head,
                     (Some((entry, None)), _) | (None, Walked::Changed(entry)) => {
-                        return check_pages(&cold.tier, view, entry).map(|()| with(entry));
+                        return read_checked(entry, &mut with);
                     }
                 };
                 let entry = cold.tier.build_entry(view, space.id, &head)?;
-                let outcome = check_pages(&cold.tier, view, entry.view()).map(|()| with(entry.view()));
+                let outcome = read_checked(entry.view(), &mut with);
                 entry.free();
                 outcome
             })?;

@@ -71,7 +71,7 @@ pub use export::{ColdExport, Loss};
 pub use garbage::collect_garbage;
 pub use large::ValuePin;
 pub use leftovers::LeftoverSweep;
-pub use listing::{ListedKey, ScanPlace};
+pub use listing::{ListedKey, ScanPlace, read_checked};
 pub use residence::{Fetch, Fetched, LoadError, Need};
 pub use runs::{SortedKey, StoredRuns};
 pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};

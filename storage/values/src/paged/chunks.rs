@@ -17,6 +17,8 @@ impl PageTree {
             self.pager.open(child, height).into_iter().for_each(with);
         } else if let Some(loaded) = self.pager.read(&self.pager.wanted(child, height)) {
             with(&loaded.page);
+        } else {
+            self.pager.has_failed.store(true, Relaxed);
         }
     }
 

@@ -249,6 +249,17 @@ fn a_plan_for_one_key_wants_one_page_of_each_level() {
 }
 
 #[test]
+fn a_checked_walk_reports_a_page_that_cannot_be_read() {
+    let mut subject = Subject::new();
+    subject.take(Step::Change((0..120).map(|key| (key, Some((4, None)))).collect()));
+    [Step::Checkpoint { is_stored: true }, Step::Reload].into_iter().for_each(|step| subject.take(step));
+    let walk = || subject.tree.checked(|| subject.tree.for_each_leaf(|_, _| {}));
+    assert_eq!(walk(), Some(()));
+    subject.disk.pieces.lock().unwrap().values_mut().for_each(Vec::clear);
+    assert_eq!(walk(), None);
+}
+
+#[test]
 fn a_pin_keeps_its_own_pages_and_no_others() {
     let mut subject = Subject::new();
     subject.take(Step::Change((0..120).map(|key| (key, Some((4, None)))).collect()));

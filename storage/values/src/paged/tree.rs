@@ -15,7 +15,7 @@ use crate::sorted_set::leftovers::Leftovers;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Of a tree beyond `maxmemory`, a command keeps pages up to this share of that, if it has another way.
@@ -51,6 +51,9 @@ pub(super) struct Pager {
     plan: Mutex<Option<Plan>>,
     pub memory: AtomicUsize,
     pub missing: AtomicUsize,
+    /// Whether [`PageTree::checked`] runs, and whether a read has failed meanwhile.
+    pub is_checked: AtomicBool,
+    pub has_failed: AtomicBool,
 }
 
 #[derive(Default)]
@@ -243,6 +246,8 @@ impl PageTree {
             plan: Mutex::default(),
             memory: weight.bytes.into(),
             missing: weight.missing.into(),
+            is_checked: false.into(),
+            has_failed: false.into(),
         };
         let (summary, draws) = (Summary::of(&root), Random::new(source.new_id()).next_u64().into());
         let (pins, sieves) = Default::default();

@@ -107,11 +107,27 @@ impl PageTree {
         self.pager.read_through((&self.root, self.height), (first, last), with).map(drop)
     }
 
-    /// Calls `with` for each leaf. The caller has loaded them, or has made sure that all can be read.
+    /// Runs `reads`, which may go through pages that are not in memory. Returns `None` if one of those cannot be read.
+    pub fn checked<R>(&self, reads: impl FnOnce() -> R) -> Option<R> {
+        self.pager.has_failed.store(false, Relaxed);
+        self.pager.is_checked.store(true, Relaxed);
+        let result = reads();
+        self.pager.is_checked.store(false, Relaxed);
+        (!self.pager.has_failed.load(Relaxed)).then_some(result)
+    }
+
+    /// For a read that has no way to report its failure. Only [`Self::checked`] can then keep a wrong result from being used.
+    pub(crate) fn note_failed_read(&self) {
+        let is_checked = self.pager.is_checked.load(Relaxed);
+        assert!(is_checked, "the server stops in the middle of a command, because a page cannot be read");
+        self.pager.has_failed.store(true, Relaxed);
+    }
+
+    /// Calls `with` for each leaf. The caller has loaded them, or runs within [`Self::checked`].
     pub(crate) fn for_each_leaf(&self, mut with: impl FnMut(&[u8], &Leaf)) {
         let mut walk = self.walk_sharing(&(0..usize::MAX));
-        let read = |wanted: &WantedPage| self.pager.source.read(wanted).ok_or(());
-        while let Some((key, leaf)) = walk.next_leaf(read).expect("the pages were read a moment ago") {
+        let read = |wanted: &WantedPage| self.pager.source.read(wanted).ok_or_else(|| self.note_failed_read());
+        while let Ok(Some((key, leaf))) = walk.next_leaf(read) {
             with(&key, &leaf);
         }
     }

@@ -68,7 +68,8 @@ impl Extension for Series {
     }
 
     fn digest(&self) -> Option<u128> {
-        Some(save::digest(self))
+        // The caller learns from the tree that a chunk could not be read.
+        Some(self.samples.checked(|| Ok(save::digest(self))).unwrap_or_default())
     }
 
     fn chunk_tree(&self) -> Option<&dyn ChunkTree> {
