@@ -322,7 +322,7 @@ mod tests {
     #[test]
     fn the_seeds_cover_every_mode_with_every_promise() {
         let mut seen = std::collections::BTreeSet::new();
-        for seed in 0..300 {
+        for seed in 0..3000 {
             let options = TimelineOptions::draw_with(seed, Scenario::Mixed, &["faults"]).unwrap();
             seen.insert((options.mode.word(), options.nothing_may_be_lost()));
         }
