@@ -43,7 +43,11 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     let _copy = store.memory.transient.add_copy();
     store.stream.void_mirror();
     let Reload::Snapshot { saves, flushes, merges } = source else {
-        let loaded = reload_log(store).await?;
+        let loaded = match reload_log(store).await {
+            // While the shards are held, the writer adds at most its idle seal. A read may have seen only a part of that.
+            Err(RecoveryError::Incomplete { .. }) => reload_log(store).await?,
+            loaded => loaded?,
+        };
         held.all().send(ShardMessage::Replace(loaded));
         held.all().send(ShardMessage::InvalidateCaches);
         return Ok(());
