@@ -300,7 +300,7 @@ def mounted_folder(container, found, source):
 
 
 def test_the_values_in_the_manual_start_a_group_from_a_backup_with_tls_and_users(container, start_group, tmp_path):
-    section = (ROOT / "docs/operators/installing.md").read_text().split("### TLS, users and backups with Helm")[1]
+    section = (ROOT / "docs/operators/kubernetes.md").read_text().split("## TLS, users and backups with Helm")[1]
     (values := tmp_path / "values.yaml").write_text(section.split("```yaml")[1].split("```")[0])
     found = manifests("--values", values)
     tls, users, backups = (mounted_folder(container, found, name) for name in ("simurgh-tls", "simurgh-users", "backups"))

@@ -42,7 +42,7 @@ group:
 # An installed release cannot change `enabled`.
 cluster:
   enabled: false
-  # Raising these adds groups or replicas. A new group has no slots until you rebalance. To lower them, see docs/operators/installing.md.
+  # Raising these adds groups or replicas. A new group has no slots until you rebalance. To lower them, see docs/operators/kubernetes.md.
   groups: 3
   # A primary and its replicas.
   nodesPerGroup: 2
