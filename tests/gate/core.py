@@ -20,6 +20,7 @@ def stages(plan: Plan) -> Iterator[Stage]:
     yield step("lints", "cargo clippy --locked --all-targets --features simurgh/wasm -- -D warnings")
     yield step("format", "cargo fmt --all --check")
     yield computing("scripts", "tests/lint/run", needs=("oracles",))
+    yield computing("manual", "tests/lint/manual", needs=("oracles",))
     yield computing("size", "tests/lint/size", needs=("build",))
     deny = f"{TOOLS}/linters/bin/cargo-deny check --hide-inclusion-graph licenses bans sources"
     yield step("dependencies", deny, needs=("oracles",))
