@@ -207,7 +207,7 @@ impl ClusterSteps {
     async fn interrupt_export(&mut self, planned: &Move) {
         let source = &self.world.nodes[planned.source];
         self.world.set_resting(true);
-        self.faults.cut(planned.target, planned.source, 200);
+        self.faults.cut(planned.target, planned.source, STAND_ASIDE_MS);
         source.platter.set_faults(DiskFaults { write_fails_one_in: 1, ..DiskFaults::default() });
         self.faults.send_user_change(planned.source);
         time::sleep(Duration::from_millis(STAND_ASIDE_MS)).await;

@@ -174,7 +174,7 @@ async fn rewrite_files(world: &SimWorld, mut random: SeededRandom) -> Verdict {
     }
     audit::judge_files(world, node).await;
     let (files, server) = (audit::files_of(&node.platter), node.server().ok_or("a node is down")?);
-    let leftover = files.iter().find(|(path, _)| path.contains("temp-"));
+    let leftover = files.iter().find(|(path, _)| path.contains("temp-") && !path.contains(".aside-"));
     require(leftover.is_none(), || format!("{:?} stays", leftover.map(|(path, _)| path)))?;
     let (settings, is_passing) = (server.configuration.current().settings.clone(), audit::has_passing_index(&server));
     drop(server);

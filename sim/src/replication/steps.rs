@@ -158,7 +158,9 @@ impl ReplicationGroup {
         self.calm();
         // While an engine fails, every full sync may fail too. The nodes then get the same time again without that.
         let may_fail = self.world.options.adds(Feature::FailingEngine) && !self.world.are_steps_over();
-        for round in 0..SETTLE_ROUNDS * (1 + usize::from(may_fail)) {
+        // With small knobs, a replica on an engine loads 3 KB a second, and the visitors' keys may have 500 KB.
+        let is_slow = self.world.options.adds(Feature::Engine) && self.world.options.has_knobs;
+        for round in 0..SETTLE_ROUNDS * (1 + usize::from(may_fail) + 9 * usize::from(is_slow)) {
             if round == SETTLE_ROUNDS {
                 self.world.end_steps();
             }

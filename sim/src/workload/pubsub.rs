@@ -11,7 +11,7 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::pause;
 use super::worker::Worker;
-use crate::client::SimClient;
+use crate::client::{SimClient, text};
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
@@ -194,10 +194,9 @@ async fn hear(
                         world.find(Finding::Broken, format!("{name} hears {publisher}:{number}, {wrong}"));
                     }
                 }
-                None => {
-                    world.find(Finding::Broken, format!("{name} hears {value:?}"));
-                    return Ok(());
-                }
+                // As in Redis, a node that loads refuses PING.
+                None if text(&value).starts_with("LOADING") => break,
+                None => return Ok(world.find(Finding::Broken, format!("{name} hears {value:?}"))),
             }
         }
     }

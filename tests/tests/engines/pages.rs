@@ -2,7 +2,7 @@
 
 use super::kit::{assert_filled, checkpoint, cool, fill, follow, for_each, restart, start_engine, value_of};
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number, wait_for_info};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, start, tool, wait_for_info};
 
 const ELEMENTS: usize = 12_000;
 const KEYS: [&str; 5] = ["list", "hash", "set", "scores", "events"];
@@ -42,6 +42,29 @@ fn assert_collections(client: &mut TestClient) {
             assert_eq!(ask(client, &command), reply, "{number}");
         }
     }
+}
+
+#[test]
+fn a_snapshot_outlasts_the_first_checkpoint_of_a_database() {
+    let (server, mut client) = start_engine(&["--rdb-key-save-delay", "1000000"]);
+    fill(&mut client, 2000, 10);
+    checkpoint(&mut client);
+    // The snapshot lingers over these changed keys of database 0, before it comes to database 9.
+    fill(&mut client, 2000, 10);
+    ask_ok(&mut client, "SELECT 9");
+    for_each(&mut client, 500, |number| format!("SADD set {}", element(number)));
+    ask_ok(&mut client, "BGSAVE");
+    cool(&mut client);
+    assert_eq!(info_number(&mut client, "rdb_bgsave_in_progress"), 1);
+    ask_ok(&mut client, "CONFIG SET rdb-key-save-delay 0");
+    wait_for_info(&mut client, "rdb_bgsave_in_progress", "0");
+    let snapshot = server.folder().join("dump.rdb").to_string_lossy().into_owned();
+    let copy = start(&[]);
+    tool(&["import", &snapshot, &copy.address.to_string()]);
+    let mut reader = connect(&copy);
+    assert_filled(&mut reader, 2000, 10);
+    ask_ok(&mut reader, "SELECT 9");
+    assert_eq!(ask(&mut reader, "SCARD set"), "500");
 }
 
 #[test]

@@ -80,7 +80,9 @@ struct ExportPart {
 
 impl ExportPart {
     fn begin(database: &mut Database, number: usize, plan: &SnapshotPlan) -> Option<Self> {
-        let (cold, space) = (database.cold.as_ref()?, database.space()?.id);
+        let cold = database.cold.as_ref().filter(|cold| !cold.is_unused())?;
+        // Before its first checkpoint a database has no records. That checkpoint may free its pages while the snapshot runs.
+        let (has_records, space) = database.space().map_or((false, 0), |space| (true, space.id));
         let changed = Arc::new(cold.changed_keys());
         planted!(SnapshotOfOldValue, let changed = Arc::new(ChangedKeys::default()));
         let candidates = changed.iter().filter(|key| cold.has_stubs && covers(plan, key.slot()));
@@ -93,7 +95,9 @@ impl ExportPart {
         let paged = paged.filter_map(|key| FrozenKey::of(database.get(&key)?, cold.is_outdated(key.bytes))).collect();
         let (stubs, slots) = (stubs.collect(), database.slots());
         let range = |first: usize, last: usize| keys::heads(space, &ScanPlace::of_slot(first).hashes_until(last));
-        let ranges = if plan.slots.is_some() {
+        let ranges = if !has_records {
+            Vec::new()
+        } else if plan.slots.is_some() {
             let wanted = slots.filter(|slot| covers(plan, *slot) && database.len_of_slot(*slot) > 0);
             wanted.map(|slot| range(slot, slot)).collect()
         } else {

@@ -12,7 +12,7 @@ use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{blocking, random};
 use simurgh_protocol::config::Config;
-use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
+use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::cold::{EngineFormat, EngineMarker, Root, Tier};
 use simurgh_storage::{KeyHasher, replay_journal};
 use std::io;
@@ -194,6 +194,8 @@ async fn complete(
         (None, Some(first)) if is_own_increment(disk, place, root, &marker, first).await? => (root.manifest.clone(), 0),
         (None, _) => (root.manifest.clone(), u64::MAX),
     };
+    // The marker may still have its temporary name.
+    let _ = disk.unlink(&place.path(&temporary_name(&base.name))).await;
     manifest.replace_base(base, increments_from).map_err(|_| RecoveryError::Name { path: path.clone() })?;
     tracing::info!("completing a checkpoint that was stored before the last stop");
     announce_manifest(disk, place).await.map_err(disk_error(&place.folder))?;
