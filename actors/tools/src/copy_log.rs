@@ -12,6 +12,7 @@ use crate::moment;
 use crate::other_server::entries;
 use crate::permissions::{PrivateFolder, narrow_like};
 use crate::usage::{AofUsage, is_out_of_step, is_served, warn_if_cut_off};
+use crate::user_file::{self, UserFile};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Arg, ArgMatches};
 use simurgh_kernel::core;
@@ -99,6 +100,7 @@ pub fn copy_log(
     for name in names_in(&to.path)? {
         narrow_like(&to.path.join(&name), &from.path.join(&name))?;
     }
+    user_file::add_to_backup(target, UserFile::of_member(&from.data_folder()), out)?;
     if to.path != target {
         narrow_like(&to.path, &from.path)?;
     }
@@ -114,6 +116,7 @@ pub fn copy_log(
     if let Some(warning) = warning {
         writeln!(out, "warning: {warning}")?;
     }
+    user_file::advice(target).iter().try_for_each(|advice| writeln!(out, "{advice}"))?;
     to.tell_how_to_start(out)
 }
 

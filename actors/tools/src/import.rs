@@ -33,6 +33,7 @@ use crate::group::access::GroupAccess;
 use crate::indexes::{Definitions, IndexPlan};
 use crate::moving;
 use crate::url::ServerUrl;
+use crate::user_file::{self, UserFile};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use checks::CheckedPrimary;
 use clap::{Arg, ArgAction, ArgMatches};
@@ -65,13 +66,14 @@ pub fn arguments() -> Vec<Arg> {
     let own = vec![
         path_argument(
             "FILE",
-            "An RDB file, an append-only file, a folder that `backup` or `cluster backup` has made, or a server's redis:// URL",
+            "An RDB file, an append-only file, a folder that `backup` or `cluster backup` has made, a server's redis:// URL, \
+             or users in a file that ends with .acl",
         ),
         Arg::new("ADDRESS").help("Any node of the target. Leave it out after -h, -p or -u"),
         bytes_option("pattern", "GLOB", "Import only the keys that match. It may be repeated")
             .action(ArgAction::Append),
         switch("dry-run", "Write nothing, and report what would happen"),
-        switch("replace", "Overwrite keys, function libraries and search indexes that exist"),
+        switch("replace", "Overwrite keys, function libraries, search indexes and users that exist"),
         path_option("existing", "LIST", "Write the names of all keys that existed into this new file"),
         switch("skip-functions", "Leave out the function libraries"),
         switch("skip-indexes", "Leave out the search indexes, with their aliases and the dictionaries"),
@@ -160,6 +162,14 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     let scanned = server_named_by(&file).context(REFUSED)?;
     let tls = connect.tls.client(url.is_tls || scanned.as_ref().is_some_and(|url| url.is_tls), out)?;
     let access = GroupAccess::new(url, tls, matches.get_one("timeout").copied().unwrap_or(TIMEOUT_DEFAULT));
+    if scanned.is_none() && UserFile::is_named(&file) {
+        ensure!(rules.patterns.is_empty() && existing_list.is_none(), "--pattern and --existing are only for keys");
+        let users = UserFile::read(&file).context(REFUSED)?;
+        return core::run(async {
+            let mut server = access.connect(access.entry()).await?;
+            users.import(&mut server, rules.replaces, rules.is_dry_run, out).await.map(|()| true)
+        })?;
+    }
     // A wrong address should not show only after a large file was read.
     let target_settings = core::run(async {
         let layout = TargetLayout::discover(&access).await?;
@@ -180,7 +190,9 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     .context(REFUSED)?;
     DefaultsFamily::ALL.iter().for_each(|family| modules.judge(&target_settings, family.prefix, &mut source.losses));
     let import = Import { rules: &rules, access: &access, source };
-    core::run(carry_out(&import, existing_list.as_deref(), &mut Progress::new(out)))?.map(|()| true)
+    core::run(carry_out(&import, existing_list.as_deref(), &mut Progress::new(out)))??;
+    user_file::advice(&file).iter().try_for_each(|advice| writeln!(out, "{advice}"))?;
+    Ok(true)
 }
 
 /// The server that stands in the place of FILE. `None` for a file, which must exist: swapped arguments should not look like a wrong address.

@@ -50,5 +50,6 @@ mod torn_tail;
 pub mod upgrade_order;
 mod url;
 mod usage;
+mod user_file;
 pub mod variables;
 pub mod waiting;

@@ -7,7 +7,7 @@ use crate::argument_kinds::{option, path_argument, required_path, text};
 use crate::convert::{Conversion, convert_to_log};
 use crate::copy_log::copy_log;
 use crate::folder::{DEFAULT_FOLDER, cannot, inner, names_in};
-use crate::moving;
+use crate::{moving, user_file};
 use anyhow::{Context as _, Result, ensure};
 use clap::{Arg, ArgMatches};
 use std::fs::{self, File, TryLockError};
@@ -70,5 +70,6 @@ fn seed(
     }
     let installed = fs::rename(&unfinished, folder.join(DEFAULT_FOLDER)).and_then(|()| held.sync_all());
     installed.with_context(|| cannot("write", folder))?;
-    Ok(writeln!(out, "{} now holds the data of {}", folder.display(), backup.display())?)
+    writeln!(out, "{} now holds the data of {}", folder.display(), backup.display())?;
+    Ok(user_file::advice(backup).iter().try_for_each(|advice| writeln!(out, "{advice}"))?)
 }

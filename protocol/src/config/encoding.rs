@@ -1,7 +1,8 @@
 //! Configuration files as editors save them: with a byte order mark, in UTF-16, or with carriage returns for line ends.
 
 /// `text` without a byte order mark, in UTF-8 if it was UTF-16, and with a line feed at each line end.
-pub(super) fn plain_text(text: &[u8]) -> Vec<u8> {
+#[must_use]
+pub fn plain_text(text: &[u8]) -> Vec<u8> {
     let mut text = match text {
         [0xff, 0xfe, rest @ ..] => from_utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => from_utf16(rest, u16::from_be_bytes),

@@ -7,6 +7,7 @@ mod files;
 mod limits;
 mod revocation;
 mod secrets;
+mod user_files;
 
 use crate::service::site::Site;
 use simurgh_tests::client::TestClient;

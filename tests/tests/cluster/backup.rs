@@ -2,7 +2,7 @@
 
 use super::local::{LocalCluster, keys_below};
 use simurgh_protocol::HashSlot;
-use simurgh_tests::kit::{ask_ok, assert_has, failing_tool, tool, wait_for_info};
+use simurgh_tests::kit::{ask_ok, assert_has, failing_tool, tool, wait_for_info, wait_until};
 use std::fs;
 use std::path::Path;
 
@@ -46,6 +46,20 @@ fn a_backup_is_restored_into_another_number_of_groups() {
     let narrow = LocalCluster::start_with(1, 1, "");
     assert_has(&failing_tool(&["cluster", "restore", &folder, &narrow.address(1)]), "cluster-databases 4");
     assert_eq!(narrow.ask(1, "DBSIZE"), "0");
+}
+
+#[test]
+fn a_backup_has_the_users_that_its_own_user_may_list() {
+    let (source, target) = (LocalCluster::start_with(1, 1, ""), LocalCluster::start_with(2, 2, ""));
+    assert_eq!(source.ask(1, "ACL SETUSER copier on >secret ~* &* +@all -acl"), "OK");
+    let limited = format!("redis://copier:secret@{}", source.address(1));
+    assert_has(&tool(&["cluster", "backup", &limited, &source.path("limited")]), "warning: the backup has no users");
+
+    let (folder, users) = (source.path("backup"), source.path("backup/users.acl"));
+    tool(&["cluster", "backup", &source.address(1), &folder]);
+    assert_has(&tool(&["cluster", "restore", &folder, &target.address(1)]), &format!("simurgh import {users} ADDRESS"));
+    tool(&["import", &users, &target.address(1)]);
+    wait_until("the other group has the user", || target.ask(2, "ACL LIST") == source.ask(1, "ACL LIST"));
 }
 
 #[test]

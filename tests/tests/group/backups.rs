@@ -2,6 +2,7 @@
 
 use super::nodes::{primary_of, three};
 use simurgh_tests::kit::{ask, assert_has, connect, info, info_number, start, tool, wait_until};
+use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 
 #[test]
@@ -25,6 +26,30 @@ fn a_member_that_was_away_restores_writes_by_the_times_of_the_primary() {
         tool(&["restore", "--to", &moment, &data, &copy]);
         assert_eq!(ask(&mut connect(&start(&["--dir", &copy, "--appendonly", "yes"])), "GET k"), value);
     }
+}
+
+#[test]
+fn a_backup_brings_the_users_of_a_group_back() {
+    let [a, mut b, _c] = three("");
+    for order in ["SETUSER gone on", "SETUSER app on >secret ~app:* +get (~log:* +xadd) maxops=50", "DELUSER gone"] {
+        assert!(!a.ask(&format!("ACL {order}")).starts_with("ERR"), "{order}");
+    }
+    wait_until("b has the users", || b.ask("ACL LIST") == a.ask("ACL LIST"));
+    b.server.terminate().unwrap();
+    let [data, backup, seeded, users] =
+        ["", "backup", "seeded", "backup/users.acl"].map(|name| b.server.folder().join(name).display().to_string());
+    assert_has(&tool(&["backup", &data, &backup]), &format!("simurgh import {users} ADDRESS"));
+    assert_has(&tool(&["seed", &backup, &seeded]), &format!("simurgh import {users} ADDRESS"));
+    assert_eq!(std::fs::metadata(&users).unwrap().mode() & 0o777, 0o600);
+
+    let [first, second, _third] = three("");
+    let address = second.server.address.to_string();
+    assert_has(&tool(&["import", &users, &address, "--dry-run"]), "Would import 1 user");
+    assert_eq!(second.ask("ACL USERS"), "default");
+    assert_has(&tool(&["import", &users, &address]), "Imported 1 user");
+    wait_until("the new group has the user", || first.ask("ACL LIST") == a.ask("ACL LIST"));
+    assert_eq!(first.ask("AUTH app secret"), "OK");
+    assert_eq!(ask(&mut connect(&start(&["--aclfile", &users])), "AUTH app secret"), "OK");
 }
 
 #[test]

@@ -11,6 +11,7 @@ use crate::group::access::GroupAccess;
 use crate::import::source::Snapshot;
 use crate::permissions::PrivateFolder;
 use crate::together::together;
+use crate::user_file::{self, UserFile};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use sha2::{Digest, Sha256};
 use simurgh_kernel::interruption::unless;
@@ -37,6 +38,7 @@ pub async fn back_up(access: &GroupAccess, folder: &Path, out: &mut dyn Write) -
     let (keys, after) = filled.inspect_err(|_| drop(fs::remove_dir_all(folder))).context("no backup was made")?;
     let (keys, word) = (counted(keys, "key"), shell_word(&folder.to_string_lossy()));
     writeln!(out, "{shown} holds {keys}. To restore them: simurgh cluster restore {word} ADDRESS")?;
+    user_file::advice(folder).iter().try_for_each(|advice| writeln!(out, "{advice}"))?;
     let strays: BTreeSet<String> = [&survey, &after].into_iter().flat_map(|survey| Audit(survey).strays()).collect();
     strays.iter().try_for_each(|stray| writeln!(out, "warning: the backup lacks keys: {stray}."))?;
     Audit(&after).notes().iter().try_for_each(|note| writeln!(out, "note: {note}."))?;
@@ -60,6 +62,8 @@ async fn fill(folder: &Path, survey: &Survey, access: &GroupAccess, out: &mut dy
         let (keys, slots) = (counted(keys, "key"), ranges_text(&part.slots));
         writeln!(out, "{}: {keys} of {}, {}, slots {slots}", part.file, group.name(), size_text(bytes))?;
     }
+    let users = async { UserFile::of_server(&mut access.connect(access.entry()).await?).await };
+    user_file::add_to_backup(folder, users.await, out)?;
     manifest.write(folder)?;
     File::open(parent_of(folder))?.sync_all()?;
     Ok((total, after))

@@ -9,6 +9,7 @@ use crate::group::access::GroupAccess;
 use crate::import::source::Source;
 use crate::import::tally::{Tally, brought};
 use crate::import::{Import, ImportRules, Purpose};
+use crate::user_file;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_protocol::SlotSet;
 use simurgh_store::verdict::Accepted;
@@ -88,6 +89,7 @@ pub async fn restore(
     }
     let restored = brought(tally.imported, &plan);
     progress.say(&format!("Restored {restored} into {groups}. Keys whose time has passed since the backup are gone."));
+    user_file::advice(folder).iter().filter(|_| !is_refill).for_each(|advice| progress.say(advice));
     Ok(())
 }
 
