@@ -249,6 +249,15 @@ def start_replica(start, primary, options="", program=OURS):
     return start(f"--dir replica {files} --tls-replication yes --replicaof 127.0.0.1 {primary.port} {options}", program=program)
 
 
+@pytest.mark.parametrize("mode", ["no", "optional", "yes"])
+def test_health_reaches_a_server_that_has_only_a_tls_port(start, mode):
+    options = f"--tls-auth-clients {mode} --requirepass secret --tls-client-cert-file client.crt --tls-client-key-file client.key"
+    server = start(options)
+    health = [OURS, "health", *f"{FILES} {options} --dir {os.getcwd()} --port 0 --tls-port {server.port}".split()]
+    assert subprocess.check_output(health, cwd="/", timeout=60) == b"the server is ready\n"
+    assert subprocess.run([*health, "--requirepass", "other"], capture_output=True, timeout=60).returncode == 1
+
+
 def test_the_hardened_example_works_as_it_stands(start):
     section = (REPOSITORY / "docs/operators/security.md").read_text().split("## A hardened configuration")[1]
     setup, configuration = re.findall(r"```\w+\n(.*?)```", section, re.S)[:2]

@@ -1,90 +1,91 @@
 //! `simurgh health`: pings the server that a configuration describes. A container image needs no other client for that.
 
+use crate::connection::{Connection, Dialer, Place};
+use crate::remote::{RemoteInfo, text_of};
 use crate::sources::path_of;
-use anyhow::{Context, Result, bail, ensure};
-use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
-use simurgh_protocol::resp::encode_command;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use crate::url::{Login, ServerUrl};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use simurgh_kernel::net::tls::{IdentityFiles, ServerCheck, TlsClient, TlsClientSettings};
+use simurgh_kernel::{core, time};
+use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, HostPort};
+use simurgh_protocol::resp::decode::Value;
 use std::os::unix::ffi::OsStringExt;
-use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
-const REPLY_BYTES_MAX: u64 = 4096;
 
 /// The line to print for a healthy server, or the reason why it is not healthy.
 pub fn check(settings: &ConfigValues) -> Result<&'static str> {
-    let config = settings.config();
     let password = std::env::var_os("REDISCLI_AUTH").map(OsStringExt::into_vec);
     let password = password.unwrap_or_else(|| settings.text(ConfigKey::RequirePass));
-    if let Some(name) = &config.unix_socket {
-        let path = path_of(&config.names.dir).join(path_of(name));
-        let socket = UnixStream::connect(&path).with_context(|| format!("cannot connect to {}", path.display()))?;
-        socket.set_read_timeout(Some(TIMEOUT))?;
-        return ping(socket, &password);
-    }
-    ensure!(config.port != 0, "port is 0, and health does not speak TLS. Set unixsocket for the server");
-    let socket = connect(&config).with_context(|| format!("cannot connect to port {}", config.port))?;
-    socket.set_read_timeout(Some(TIMEOUT))?;
-    ping(socket, &password)
+    let checked = async { ping(connect(settings).await?, &password).await };
+    core::run(async { time::timeout(TIMEOUT, checked).await })?.map_err(|_| anyhow!("no reply within {TIMEOUT:?}"))?
 }
 
-/// Connects to the first `bind` address that accepts.
-fn connect(config: &Config) -> io::Result<TcpStream> {
-    let hosts = config.names.bind.iter().map(|host| match host.trim_start_matches('-') {
-        "*" => "127.0.0.1",
-        "::*" => "::1",
-        other => other,
-    });
+/// Connects to the Unix socket, or else to the first `bind` address that accepts.
+async fn connect(settings: &ConfigValues) -> Result<Connection> {
+    let config = settings.config();
+    let is_tls = config.unix_socket.is_none() && config.port == 0;
+    ensure!(!is_tls || config.tls_port != 0, "the configuration has no port, tls-port or unixsocket");
+    let port = if is_tls { config.tls_port } else { config.port };
+    let address = |host: &str| HostPort { host: host.to_owned(), port };
+    let url = ServerUrl { address: address("localhost"), is_tls, login: Login::default(), database: None };
+    let dialer = Dialer { url, tls: is_tls.then(|| tls_client(settings, &config)).transpose()?, timeout: None };
+    if let Some(name) = &config.unix_socket {
+        return dialer.open(&Place::Socket(path_of(&config.names.dir).join(path_of(name)).display().to_string())).await;
+    }
     let mut first_failure = None;
-    for address in hosts.flat_map(|host| (host, config.port).to_socket_addrs()).flatten() {
-        match TcpStream::connect_timeout(&address, TIMEOUT) {
-            Ok(socket) => return Ok(socket),
+    for host in &config.names.bind {
+        let host = match host.trim_start_matches('-') {
+            "*" => "127.0.0.1",
+            "::*" => "::1",
+            other => other,
+        };
+        match dialer.open(&Place::Host(address(host))).await {
+            Ok(connection) => return Ok(connection),
             Err(error) => first_failure = first_failure.or(Some(error)),
         }
     }
-    Err(first_failure.unwrap_or_else(|| io::Error::other("bind names no address")))
+    Err(first_failure.unwrap_or_else(|| anyhow!("bind names no address")))
 }
 
-fn ping(socket: impl Read + Write, password: &[u8]) -> Result<&'static str> {
-    let mut socket = BufReader::new(socket);
-    let mut reply = ask(&mut socket, &[b"PING"])?;
-    if reply.starts_with("-NOAUTH") {
+/// Presents what the server presents to its peers. The server's certificate is not checked, because the address is this machine's.
+fn tls_client(settings: &ConfigValues, config: &Config) -> Result<TlsClient> {
+    let path = |key| settings.filled(key).map(|name| path_of(&config.names.dir).join(path_of(&name)));
+    let identity = |certificate, key, passphrase| {
+        Some(IdentityFiles { certificate: path(certificate)?, key: path(key)?, passphrase: settings.text(passphrase) })
+    };
+    let identity = identity(ConfigKey::TlsClientCertFile, ConfigKey::TlsClientKeyFile, ConfigKey::TlsClientKeyFilePass)
+        .or_else(|| identity(ConfigKey::TlsCertFile, ConfigKey::TlsKeyFile, ConfigKey::TlsKeyFilePass))
+        .filter(|_| settings.text(ConfigKey::TlsAuthClients) == b"yes");
+    let (authority_file, authority_folder, server_name) = Default::default();
+    let tls =
+        TlsClientSettings { identity, authority_file, authority_folder, check: ServerCheck::Nothing, server_name };
+    TlsClient::load(&tls).context("cannot load the server's certificate")
+}
+
+async fn ping(mut server: Connection, password: &[u8]) -> Result<&'static str> {
+    let mut reply = line_of(server.ask(&["PING"]).await?);
+    if reply.starts_with("NOAUTH") {
         if password.is_empty() {
             return Ok("the server answers and asks for a password");
         }
-        reply = ask(&mut socket, &[b"AUTH", password])?;
-        if reply == "+OK" {
-            reply = ask(&mut socket, &[b"PING"])?;
+        reply = line_of(server.ask(&[b"AUTH", password]).await?);
+        if reply == "OK" {
+            reply = line_of(server.ask(&["PING"]).await?);
         }
     }
-    ensure!(reply == "+PONG", "the server is not ready: {}", reply.trim_start_matches('-'));
-    check_group(&mut socket)?;
-    Ok("the server is ready")
-}
-
-/// Passes outside a group, and if INFO is denied or renamed.
-fn check_group(socket: &mut BufReader<impl Read + Write>) -> Result<()> {
-    let header = ask(socket, &[b"INFO", b"group"])?;
-    let Some(length) = header.strip_prefix('$').and_then(|length| length.parse().ok()) else { return Ok(()) };
-    let mut info = String::new();
-    socket.take(REPLY_BYTES_MAX.min(length)).read_to_string(&mut info).context("cannot read the server's reply")?;
-    match info.lines().find_map(|line| line.strip_prefix("group_readiness:")) {
-        None | Some("ok") => Ok(()),
-        Some(cause) => bail!("the server is not ready in its group: {}. See GROUP STATUS", cause.escape_debug()),
+    ensure!(reply == "PONG", "the server is not ready: {reply}");
+    // The field is missing outside a group, and if INFO is denied or renamed.
+    match RemoteInfo(text_of(&server.ask(&["INFO", "group"]).await?)).text("group_readiness") {
+        "" | "ok" => Ok("the server is ready"),
+        cause => bail!("the server is not ready in its group: {}. See GROUP STATUS", cause.escape_debug()),
     }
 }
 
-/// Sends a command, and returns the first line of its reply.
-fn ask(socket: &mut BufReader<impl Read + Write>, words: &[&[u8]]) -> Result<String> {
-    let (mut request, mut reply) = (Vec::new(), String::new());
-    encode_command(&mut request, words.iter().copied());
-    socket.get_mut().write_all(&request).context("cannot send to the server")?;
-    match socket.take(REPLY_BYTES_MAX).read_line(&mut reply) {
-        Ok(0) => bail!("the server closed the connection"),
-        Ok(_) => Ok(reply.replace(char::is_control, "")),
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => bail!("no reply within {TIMEOUT:?}"),
-        Err(error) => Err(error).context("cannot read the server's reply"),
-    }
+/// The text of a status or an error, which must not control the terminal.
+fn line_of(reply: Value) -> String {
+    let text =
+        if let Value::Error(text) = reply { String::from_utf8_lossy(&text).into_owned() } else { text_of(&reply) };
+    text.replace(char::is_control, "")
 }

@@ -23,7 +23,7 @@ fn health_takes_the_address_and_password_from_the_configuration() {
     assert_health(&site, "--requirepass secret --port 0 --unixsocket socket", true, "is ready");
     assert_health(&site, "", true, "asks for a password");
     assert_health(&site, "--requirepass other", false, "WRONGPASS");
-    assert_health(&site, "--port 0", false, "Set unixsocket");
+    assert_health(&site, "--port 0", false, "no port, tls-port or unixsocket");
     site.stop();
     assert_health(&site, "--unixsocket socket", false, "cannot connect");
 }
