@@ -30,7 +30,6 @@ pub struct GroupView {
     /// The name of the node that has answered.
     pub own_name: String,
     pub run_id: String,
-    pub is_under_systemd: bool,
     pub state: String,
     pub epoch: u64,
     /// The primary's name, while the group takes writes.
@@ -47,7 +46,6 @@ impl GroupView {
         info.is_in_group().then(|| Self {
             own_name: info.text("group_node_name").to_owned(),
             run_id: info.text("run_id").to_owned(),
-            is_under_systemd: info.text("process_supervised") == "systemd",
             state: state.to_owned(),
             epoch: info.number("group_epoch"),
             primary: takes_writes.then(|| primary.to_owned()),

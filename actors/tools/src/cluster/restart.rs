@@ -13,7 +13,7 @@ pub async fn restart(access: &GroupAccess, command: Option<&str>, out: &mut dyn 
     let survey = Survey::take(access).await?;
     let views = check(&survey, &rolling).await.context("no node was restarted")?;
     let nodes = views.iter().map(|view| view.nodes.len()).sum();
-    rolling.warn(nodes, views.iter().any(|view| view.is_under_systemd), out)?;
+    RollingRestart::warn(nodes, out)?;
     let total = survey.groups.len();
     for (done, group) in survey.groups.iter().enumerate() {
         let restarted = async {

@@ -11,8 +11,6 @@ use simurgh_protocol::resp::decode::Value;
 use std::io::Write;
 use std::process::Command;
 
-const SYSTEMD_WARNING: &str = "warning: systemd starts a node again after SHUTDOWN only with Restart=always, and the \
-                               packaged unit has Restart=on-failure. With that unit, use --command.";
 const SUPERVISOR_ADVICE: &str = "If nothing starts it after SHUTDOWN, start it yourself, and use --command next time";
 
 pub struct RollingRestart<'a> {
@@ -34,7 +32,7 @@ impl<'a> RollingRestart<'a> {
         };
         checked.await.context("no node was restarted")?;
         let total = view.nodes.len();
-        self.warn(total, view.is_under_systemd, out)?;
+        Self::warn(total, out)?;
         self.restart_nodes(view, out).await?;
         Ok(writeln!(out, "All {total} nodes have restarted, and the group is ok.")?)
     }
@@ -70,12 +68,9 @@ impl<'a> RollingRestart<'a> {
     }
 
     /// `nodes` is the number of those that elect together.
-    pub fn warn(&self, nodes: usize, is_under_systemd: bool, out: &mut dyn Write) -> Result<()> {
+    pub fn warn(nodes: usize, out: &mut dyn Write) -> Result<()> {
         if nodes == 2 {
             writeln!(out, "warning: one of two nodes is no majority, so writes pause during each restart.")?;
-        }
-        if is_under_systemd && self.command.is_none() {
-            writeln!(out, "{SYSTEMD_WARNING}")?;
         }
         Ok(())
     }
