@@ -1,7 +1,7 @@
 //! `CONFIG SET appendonly`, and rewrites that replace a lost file.
 
 use super::fixture::DiskFixture;
-use simurgh_tests::kit::{is_silent, read};
+use simurgh_tests::kit::{is_silent, read, wait_until};
 
 #[test]
 fn a_file_that_cannot_be_created_is_an_error_and_the_old_one_gets_no_gap() {
@@ -90,13 +90,15 @@ fn switching_off_on_a_full_disk_allows_writes_again() {
 }
 
 #[test]
-fn a_rewrite_makes_a_deleted_folder_anew() {
+fn a_deleted_folder_is_written_anew() {
     let mut fixture = DiskFixture::start("always");
     fixture.run(&["SET key new"]);
     std::fs::remove_dir_all(fixture.server.folder().join("appendonlydir")).expect("it is there");
-    fixture.run(&["BGREWRITEAOF"]);
+    fixture.run(&["APPEND key e"]);
+    wait_until("the deletion is noticed", || fixture.server.has_logged("has been deleted or moved"));
+    fixture.await_info("aof_rewrite_scheduled:0");
     fixture.await_info("aof_rewrite_in_progress:0");
-    fixture.run(&["APPEND key er"]);
+    fixture.run(&["APPEND key r"]);
     fixture.restart();
     assert_eq!(fixture.ask("GET key"), "newer");
 }

@@ -9,9 +9,11 @@
 //! | `cut`, `writing`, `output` | the moment that a snapshot shows, its steps, and where its bytes go |
 //! | `rewrite`, `rewrite_delay`, `replay_cost` | a new base for the append-only file, and whether it is worth its cost |
 //! | `transfer`, `sync_queue` | full syncs, and the replicas that share one |
+//! | `deletion` | a rewrite for a log that somebody has deleted |
 //! | `flush` | the empty snapshot after FLUSHALL |
 
 pub(crate) mod cut;
+mod deletion;
 mod flush;
 pub(crate) mod output;
 mod queue;
@@ -65,11 +67,13 @@ struct Snapshotter {
     timer: ChildTask,
     /// Since when the append-only file is large enough for a rewrite.
     grown_ns: Option<u64>,
+    deletion: deletion::DeletionWatch,
 }
 
 /// Starts the actor on `thread`.
 pub fn start(store: &Arc<Store>, thread: &Core) {
-    let snapshotter = Snapshotter { store: store.clone(), timer: ChildTask::default(), grown_ns: None };
+    let snapshotter =
+        Snapshotter { store: store.clone(), timer: ChildTask::default(), grown_ns: None, deletion: Default::default() };
     store.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
     thread.spawn(store.supervisor.actor(services::SNAPSHOTTER, &store.snapshots.mailbox, async { snapshotter }));
     thread.spawn(store.supervisor.restarting(services::LOG_PRUNER, store.clone(), KeptLog::prune));
@@ -84,6 +88,7 @@ impl Actor for Snapshotter {
             // The outcome is logged and reported there.
             _ = writing::perform(&self.store, *begun, None).await;
         }
+        self.deletion.look(&self.store).await;
         let delays_rewrite = self.delays_rewrite().await;
         let store = &self.store;
         if due(store, delays_rewrite).is_some() {
