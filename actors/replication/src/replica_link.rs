@@ -37,6 +37,8 @@ const TICK: Duration = Duration::from_millis(100);
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 /// A snapshot that holds this much for a slow replica is cancelled, well before clients would have to wait for it.
 const HANDED_BYTES_MAX: u64 = simurgh_store::stream::log::CONGESTED_BYTES as u64 / 2;
+/// How long full syncs go through a file after that. The replica asks again within seconds.
+const SYNC_BY_FILE_MS: i64 = 600_000;
 
 pub(super) struct ReplicaLink<'a> {
     pub node: &'a Arc<Node>,
@@ -379,7 +381,10 @@ impl ReplicaLink<'_> {
                 return Err(SnapshotError::Cancelled.into());
             }
             if plan.handed_bytes() > HANDED_BYTES_MAX {
-                let why = "it reads the snapshot too slowly for this rate of writes. Set repl-diskless-sync to no";
+                let until_ns = time::monotonic_in(SYNC_BY_FILE_MS);
+                self.node.store.replication.syncs_by_file_until_ns.store(until_ns, Relaxed);
+                let why =
+                    "it reads the snapshot too slowly for this rate of writes. Its next sync uses a temporary file";
                 return Err(LinkError::Refused(why.to_owned()));
             }
         }

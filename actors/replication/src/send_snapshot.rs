@@ -44,7 +44,8 @@ impl<'a> ReplicaLink<'a> {
         self.refuse_for_plugins().await?;
         self.refuse_for_newest_streams().await?;
         self.probe_version().await?;
-        let is_diskless = self.node.configuration.current().config.replication.is_diskless;
+        let is_diskless = self.node.configuration.current().config.replication.is_diskless
+            && time::monotonic_ns() >= self.node.store.replication.syncs_by_file_until_ns.load(Relaxed);
         if self.profile.filter != SnapshotFilter::Everything {
             self.send_keyless().await
         } else if self.profile.reads_eof && is_diskless {

@@ -31,6 +31,7 @@ mod sentinel;
 mod series;
 mod series_defaults;
 mod sketches;
+mod slow_sync;
 mod streams;
 mod switchover;
 mod tokens;

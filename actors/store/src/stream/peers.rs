@@ -237,6 +237,8 @@ pub struct Replication {
     /// A GETACK follows every offset below this.
     pub(crate) asked_at: AtomicU64,
     pub role_actor: Mailbox<RoleMessage>,
+    /// Until this monotonic time full syncs go through a file, because a replica was too slow for a direct one.
+    pub syncs_by_file_until_ns: AtomicU64,
     /// This replica has every write that its primary had at this time. `i64::MIN` if no such time is known.
     current_at_ms: AtomicI64,
     local_expiries: Lock<BTreeMap<LocalKey, i64>>,
