@@ -44,9 +44,10 @@ impl TimelineOptions {
         }
     }
 
-    /// Whether a key with an expiry may be evicted. Behind a lasting fault, a group's judge of resources sets a limit too.
+    /// Whether a key with an expiry may be evicted. A swarm's engine has a limit too, and so has a group behind a lasting fault.
     pub fn may_evict(&self) -> bool {
-        self.adds(Feature::MemoryLimit) || self.has_groups() && self.lasting.is_some()
+        let has_small_engine = self.course == Course::Swarm && self.adds(Feature::Engine);
+        self.adds(Feature::MemoryLimit) || has_small_engine || self.has_groups() && self.lasting.is_some()
     }
 
     /// The directives that nodes get besides those of the course.

@@ -2,7 +2,7 @@
 
 use super::kit::{assert_filled, checkpoint, cool, fill, follow, for_each, restart, start_engine, value_of};
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, start, tool, wait_for_info};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, start, tool, wait_for_info, wait_until};
 
 const ELEMENTS: usize = 12_000;
 const KEYS: [&str; 5] = ["list", "hash", "set", "scores", "events"];
@@ -54,7 +54,10 @@ fn a_snapshot_outlasts_the_first_checkpoint_of_a_database() {
     ask_ok(&mut client, "SELECT 9");
     for_each(&mut client, 500, |number| format!("SADD set {}", element(number)));
     ask_ok(&mut client, "BGSAVE");
-    cool(&mut client);
+    checkpoint(&mut client);
+    let before = info_number(&mut client, "used_memory_dataset");
+    ask_ok(&mut client, "CONFIG SET maxmemory 1");
+    wait_until("the pages are freed", || info_number(&mut client, "used_memory_dataset") + 400_000 < before);
     assert_eq!(info_number(&mut client, "rdb_bgsave_in_progress"), 1);
     ask_ok(&mut client, "CONFIG SET rdb-key-save-delay 0");
     wait_for_info(&mut client, "rdb_bgsave_in_progress", "0");
