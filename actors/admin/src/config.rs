@@ -243,7 +243,7 @@ fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
             node.clients.enforce_limits(&node.configuration.current());
             node.store.stream.set_limits(BacklogLimits::of(config));
         }
-        ConfigEffect::SetLogLevel => node.process.set_log_level.into_iter().for_each(|set| set(config.log_level)),
+        ConfigEffect::ConfigureLog => node.process.configure_log.into_iter().for_each(|configure| configure(config)),
         ConfigEffect::SwitchAof | ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
     }
 }

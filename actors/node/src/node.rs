@@ -14,7 +14,7 @@ use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::net::AddressBook;
-use simurgh_protocol::config::LogLevel;
+use simurgh_protocol::config::Config;
 use simurgh_store::configuration::Configuration;
 use simurgh_store::control::debug::DebugSwitches;
 use simurgh_store::control::group::GroupHandle;
@@ -76,8 +76,8 @@ pub struct NodeProcess {
     pub cores: usize,
     /// The file that CONFIG REWRITE writes.
     pub config_file: Option<String>,
-    /// Applies `loglevel` to the process.
-    pub set_log_level: Option<fn(LogLevel)>,
+    /// Applies the directives of the text log to the process.
+    pub configure_log: Option<fn(&Config)>,
 }
 
 impl std::fmt::Debug for Node {

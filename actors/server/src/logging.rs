@@ -1,10 +1,13 @@
 //! The text log: plain or JSON lines, to standard output, a file or syslog.
 
+mod user_data;
+
 use anyhow::anyhow;
 use simurgh_kernel::log_queue::LogQueue;
 use simurgh_kernel::service;
 use simurgh_protocol::config::{Config, LogFormat, LogLevel};
 use simurgh_tools::sources::path_of;
+use std::borrow::Cow;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -30,6 +33,9 @@ const LAST_LINES: Duration = Duration::from_secs(2);
 
 /// Whether a JSON log has started.
 static IS_JSON: AtomicBool = AtomicBool::new(false);
+
+/// `hide-user-data-from-log`.
+static HIDES_USER_DATA: AtomicBool = AtomicBool::new(false);
 
 fn filter(level: LogLevel) -> LevelFilter {
     match level {
@@ -87,7 +93,7 @@ impl MakeWriter<'_> for QueueWriter {
 impl Write for QueueWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if self.1 > Level::WARN || !repeats_damage(line) {
-            self.0.push(self.1, line);
+            self.0.push(self.1, &shown(line));
         }
         Ok(line.len())
     }
@@ -95,6 +101,11 @@ impl Write for QueueWriter {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+fn shown(line: &[u8]) -> Cow<'_, [u8]> {
+    let hidden = HIDES_USER_DATA.load(Relaxed).then(|| user_data::without_quoted(line));
+    hidden.flatten().map_or(line.into(), Cow::Owned)
 }
 
 /// fjall reports a damaged block at each read of it. One such line in ten seconds is enough.
@@ -161,6 +172,7 @@ pub fn start(config: &Config) -> anyhow::Result<()> {
         LogFormat::Text => registry.with(lines).init(),
     }
     let _ = LEVEL.set(handle);
+    configure(config);
     Ok(())
 }
 
@@ -180,20 +192,22 @@ pub fn flush() {
 
 /// Writes the error that ends the process to standard error. Beside a JSON log it is JSON too, because collectors merge both streams.
 pub fn report_fatal(error: &anyhow::Error) {
+    let error = String::from_utf8_lossy(&shown(format!("{error:#}").as_bytes())).into_owned();
     if IS_JSON.load(Relaxed) {
         let lines =
             tracing_subscriber::fmt::layer().with_target(false).with_writer(io::stderr).log_internal_errors(false);
         tracing::subscriber::with_default(tracing_subscriber::registry().with(lines.json()), || {
-            tracing::error!("{error:#}")
+            tracing::error!("{error}")
         });
     } else {
-        let _ = writeln!(io::stderr(), "\n{error:#}");
+        let _ = writeln!(io::stderr(), "\n{error}");
     }
 }
 
-/// Changes how much is logged.
-pub fn set_level(level: LogLevel) {
+/// Applies the directives that may change while the server runs.
+pub fn configure(config: &Config) {
+    HIDES_USER_DATA.store(config.hides_user_data_from_log, Relaxed);
     if let Some(handle) = LEVEL.get() {
-        let _ = handle.modify(|current| *current = filter(level));
+        let _ = handle.modify(|current| *current = filter(config.log_level));
     }
 }

@@ -13,7 +13,7 @@ pub fn hide(settings: &ConfigValues) {
     if !settings.on(ConfigKey::CoreDumpMemory)
         && let Err(error) = secrecy::exclude_memory_from_core_dumps()
     {
-        tracing::info!("cannot keep memory out of core dumps: {error}. Switch them off with 'ulimit -c 0'");
+        tracing::info!("cannot keep memory out of core dumps: {error}. Switch them off with `ulimit -c 0`");
     }
 }
 

@@ -37,13 +37,13 @@ impl ServerProcess {
     /// Fits the process and the settings to each other, for a node that is about to start.
     pub fn node_options(&self, mut settings: ConfigValues) -> anyhow::Result<NodeOptions> {
         let (config, folder) = (settings.config(), self.folder.as_path());
-        logging::set_level(config.log_level);
+        logging::configure(&config);
         open_files::fit_clients(&mut settings)?;
         Ok(NodeOptions {
             settings,
             config_file: self.config_file.clone(),
             disk: Arc::new(if config.log_io_uring { PlainDisk::with_ring(folder) } else { PlainDisk::new(folder) }),
-            set_log_level: Some(logging::set_level),
+            configure_log: Some(logging::configure),
             allocator: Some(allocator::HOOKS),
             open_engine: simurgh_tools::engines::opener(folder),
         })

@@ -45,8 +45,8 @@ pub enum ConfigEffect {
     SetTimestamps,
     /// Clients and replicas beyond the new limit are closed, and the replication backlog is trimmed.
     LimitClients,
-    /// The log shows more or fewer lines.
-    SetLogLevel,
+    /// The log shows more or less.
+    ConfigureLog,
 }
 
 /// When a key may be set.

@@ -193,7 +193,7 @@ rows! {
     /// A file that holds the process id while the server runs, relative to `dir`.
     PidFile => text("pidfile", "").start_only();
     /// How much is logged: `debug`, `verbose`, `notice`, `warning` or `nothing`.
-    LogLevel => choice("loglevel", "notice", LOG_LEVELS).effect(ConfigEffect::SetLogLevel);
+    LogLevel => choice("loglevel", "notice", LOG_LEVELS).effect(ConfigEffect::ConfigureLog);
     /// The file that the log is written to, relative to `dir`; empty means standard output. It is created again after `mv`.
     LogFile => text("logfile", "").start_only();
     /// The format of log lines.
@@ -279,8 +279,8 @@ rows! {
     AuditFilesKept => integer("audit-files-kept", "10", Bounds::new(1, 1000)).own_start_only();
     /// Include heap and stacks in core dumps, and with them data, passwords and private keys.
     CoreDumpMemory => switch("core-dump-memory", "no").own_start_only();
-    /// Keep user data out of the log.
-    HideUserDataFromLog => switch("hide-user-data-from-log", "no").no_meaning("the log is not filtered; error texts and scripts can put keys and values there");
+    /// Write `*redacted*` in the log in place of keys, values and the errors of commands.
+    HideUserDataFromLog => switch("hide-user-data-from-log", "no").effect(ConfigEffect::ConfigureLog);
     /// How carefully DUMP payloads are checked.
     SanitizeDumpPayload => choice("sanitize-dump-payload", "no", &["no", "yes", "clients"]).no_meaning("payloads are always checked in full");
     /// The seed of the hash function.

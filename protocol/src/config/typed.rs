@@ -73,6 +73,8 @@ pub struct Config {
     pub pid_file: Option<Vec<u8>>,
     /// How much is logged.
     pub log_level: LogLevel,
+    /// Whether the log leaves out keys and values.
+    pub hides_user_data_from_log: bool,
     /// Where the log goes; `None` is standard output.
     pub log_file: Option<Vec<u8>>,
     /// The format of log lines.
@@ -230,6 +232,7 @@ impl ConfigValues {
             syslog_facility: self.chosen(ConfigKey::SyslogFacility, &[1, 16, 17, 18, 19, 20, 21, 22, 23]),
             supervised: self.chosen(ConfigKey::Supervised, &Supervised::BY_NAME),
             pid_file: self.filled(ConfigKey::PidFile),
+            hides_user_data_from_log: self.on(ConfigKey::HideUserDataFromLog),
             log_level: self.chosen(ConfigKey::LogLevel, &LogLevel::BY_NAME),
             log_file: self.filled(ConfigKey::LogFile),
             log_format: self.chosen(ConfigKey::LogFormat, &LogFormat::BY_NAME),

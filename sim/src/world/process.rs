@@ -92,7 +92,7 @@ impl SimWorld {
         let faults = Arc::new(Mutex::new(EngineFaults { reads_one_in: 0, batches_one_in: 0, random }));
         let open_engine = engine::disk::opener(place.platter.clone(), faults.clone());
         let options =
-            NodeOptions { settings, config_file: None, disk, allocator: None, set_log_level: None, open_engine };
+            NodeOptions { settings, config_file: None, disk, allocator: None, configure_log: None, open_engine };
         let running = simurgh_system::start_node(options).await.map_err(|error| io::Error::other(error.to_string()))?;
         let node = running.node.clone();
         if place.index < self.nodes.len() {

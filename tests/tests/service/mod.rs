@@ -15,6 +15,7 @@ mod footprint;
 mod group_tools;
 mod guides;
 mod health;
+mod hidden_data;
 mod indexes;
 mod input_limits;
 mod large_values;

@@ -59,7 +59,7 @@ fn commands_that_fail_on_replay_are_skipped_on_request_with_one_warning() {
     assert_eq!(run(&server, "MGET a b"), run(&started_on("redis-6.2", &LOG_ON, &files), "MGET a b"));
     assert_eq!(server.log().matches("failed on replay").count(), 3);
     for text in [server.log(), tool(&["check-aof", &at(&server, "")])] {
-        assert_says(&text, &["'incr' failed on replay and was skipped 2 time", "NOSCRIPT"]);
+        assert_says(&text, &["INCR failed on replay and was skipped 2 time", "NOSCRIPT"]);
     }
 }
 

@@ -137,7 +137,7 @@ impl PrimarySession {
         errors.add(1);
         if errors.get() <= 16 || errors.get().is_power_of_two() || stops {
             tracing::error!(
-                "The command '{}' from the primary failed after offset {}: {}. This replica may now differ from its primary; \
+                "The command {} from the primary failed after offset {}: '{}'. This replica may now differ from its primary; \
                  replica_dropped_writes in INFO counts such commands. A restart makes a full sync",
                 name[..name.len().min(128)].escape_ascii(),
                 self.client.node.store.stream.head().offset,

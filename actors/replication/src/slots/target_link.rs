@@ -86,5 +86,5 @@ pub(super) fn expect_ok(line: &[u8]) -> Result<(), String> {
 }
 
 fn refused(error: &str) -> String {
-    format!("the target answered: {error}")
+    format!("the target answered: '{error}'")
 }

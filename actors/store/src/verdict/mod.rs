@@ -138,7 +138,7 @@ impl Verdict {
             spec if spec.docs.group == "generic" && error == "ERR no such key" => LossKind::MissingType,
             _ => LossKind::Data,
         };
-        self.add(kind, &format!("the write {name} '{subject}' in database {database} fails here ({error})"));
+        self.add(kind, &format!("the write {name} '{subject}' in database {database} fails here ('{error}')"));
     }
 
     pub fn merge(&mut self, other: &Self) {

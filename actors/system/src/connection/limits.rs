@@ -150,7 +150,7 @@ pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
     let buffer = &client.incoming.buffer;
     let shown = buffer[buffer.len() - pending..][..pending.min(SHOWN)].escape_ascii().to_string();
     let line = line(shared);
-    tracing::warn!("Closing client that reached max query buffer length: {line} (qbuf initial bytes: \"{shown}\")");
+    tracing::warn!("Closing client that reached max query buffer length: {line} (qbuf initial bytes: '{shown}')");
     false
 }
 

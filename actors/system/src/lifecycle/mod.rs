@@ -23,7 +23,7 @@ use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::net::tls::TlsError;
 use simurgh_node::listening::{BindError, bind};
-use simurgh_protocol::config::{Config, ConfigValues, LogLevel};
+use simurgh_protocol::config::{Config, ConfigValues};
 use simurgh_store::persistence::engine::{EngineOpener, OpenedEngine, check_without_engine, open_engine};
 use simurgh_store::persistence::loading::RecoveryError;
 use simurgh_store::persistence::{AofLocation, load_at_start};
@@ -43,8 +43,8 @@ pub struct NodeOptions {
     pub config_file: Option<String>,
     /// The data folder.
     pub disk: Arc<dyn Disk>,
-    /// Changes how much the process logs.
-    pub set_log_level: Option<fn(LogLevel)>,
+    /// Changes what the process logs.
+    pub configure_log: Option<fn(&Config)>,
     /// The allocator's statistics. Without them, only the keyspace's bytes count.
     pub allocator: Option<Allocator>,
     /// Opens the storage engine, if the settings name one.

@@ -44,7 +44,7 @@ impl StartingNode {
         earlier: Option<&Store>,
         engine: Option<OpenedEngine>,
     ) -> Result<Self, StartError> {
-        let NodeOptions { settings, config_file, disk, set_log_level, allocator, .. } = options;
+        let NodeOptions { settings, config_file, disk, configure_log, allocator, .. } = options;
         let mut config = settings.config();
         config.shards = earlier.map_or(config.shards, |earlier| earlier.layout.shards as u32);
         let core_count = core_count(&config);
@@ -57,7 +57,7 @@ impl StartingNode {
         }
         engine.into_iter().for_each(|engine| store.set_engine(engine));
         let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
-        let process = NodeProcess { run_id, started_ms, cores: core_count, config_file, set_log_level };
+        let process = NodeProcess { run_id, started_ms, cores: core_count, config_file, configure_log };
         let node = Node::new(store, process, audit);
         node.store.memory.measure_startup();
         let start = |name, index| Core::start(name, index).map_err(StartError::Thread);

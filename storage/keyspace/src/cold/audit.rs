@@ -54,7 +54,7 @@ pub fn audit_space(view: &dyn View, space: u64) -> Result<(), Error> {
     }
     let mut sums: BTreeMap<_, _> = groups.into_iter().map(|(key, counts)| (key, counts.encode())).collect();
     sums.extend((summary.data_bytes > 0).then(|| (keys::summary(space), summary.encode())));
-    let wrong = |what: &str, key: &[u8]| Err(Error::Damaged(format!("the record {} {what}", key.escape_ascii())));
+    let wrong = |what: &str, key: &[u8]| Err(Error::Damaged(format!("the record '{}' {what}", key.escape_ascii())));
     for Record { key, value } in read_all(view, &range_of_space(space))? {
         match sums.remove(&key[..]) {
             Some(sum) if sum != value => return wrong("has other counts than the heads", &key),

@@ -59,8 +59,7 @@ impl SkippedItems {
         let RecordPlace { path, offset, database } = place;
         let example = || {
             let error = error.strip_prefix(b"-").unwrap_or(error).trim_ascii_end();
-            let shown = String::from_utf8_lossy(&error[..error.len().min(SHOWN_BYTES)]);
-            (0, format!("byte {offset} of {path}: {shown:?}"))
+            (0, format!("byte {offset} of {path}: '{}'", error[..error.len().min(SHOWN_BYTES)].escape_ascii()))
         };
         self.found.lock().commands.entry(name).or_insert_with(example).0 += 1;
         self.failure(path, offset, &mut |verdict| verdict.add_write(database, args, error));
@@ -137,8 +136,9 @@ impl SkippedItems {
         let found = self.found.lock();
         let mut warnings = Vec::new();
         for (name, (count, example)) in &found.commands {
+            let name = name.to_uppercase();
             warnings.push(format!(
-                "'{name}' failed on replay and was skipped {count} time(s), for example at {example}. Check the keys \
+                "{name} failed on replay and was skipped {count} time(s), for example at {example}. Check the keys \
                  concerned; BGREWRITEAOF ends this warning"
             ));
         }
