@@ -1,6 +1,7 @@
 """A RESP2 connection that needs no client library."""
 
 import socket
+import ssl
 from typing import Any, Self
 
 
@@ -17,8 +18,10 @@ def encode(*words: object) -> bytes:
 class Connection:
     """A connection to a port of 127.0.0.1. Replies are bytes, integers, lists, None or an `ErrorReply`."""
 
-    def __init__(self, port: int, timeout: float | None = 600) -> None:
+    def __init__(self, port: int, timeout: float | None = 600, tls: ssl.SSLContext | None = None) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), timeout)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname="localhost")
         self._reader = self.socket.makefile("rb")
 
     def __enter__(self) -> Self:
