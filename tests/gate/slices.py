@@ -261,9 +261,12 @@ def code(plan: Plan) -> Iterator[Stage]:
     yield computing("plugin-sources", "plugins/build --check", needs=("build-tests",), about="plugins/")
 
 
-def packages(_: Plan) -> Iterator[Stage]:
+def packages(plan: Plan) -> Iterator[Stage]:
     command = f"tests/packages/run --built={PACKAGES}"
     yield serving("packages", command, needs=("build-packages",), network=Network.HOST, about="packaging/ /packages/")
+    endurance = f"tests/endurance/run --minutes {plan.amount(3, 120)}"
+    inputs = ("build-packages", "released", "client-libraries")
+    yield serving("endurance", endurance, needs=inputs, network=Network.HOST, width=2, about="/endurance/ secure-group")
     yield computing("cargo-install", "tests/packages/cargo_install", needs=("build-tests",), about="build.rs .cargo/")
 
 
