@@ -12,23 +12,22 @@ use simurgh_protocol::config::{Config, MaxMemoryPolicy};
 use simurgh_store::control::group::LoadedData;
 use simurgh_store::persistence::Store;
 use simurgh_store::stream::commitment::CopyState;
-use simurgh_store::stream::log::{AofLog, AofStage};
+use simurgh_store::stream::log::{AofLog, AofStage, Promise};
 use simurgh_store::stream::peers::{Replication, UpstreamStage};
 use std::sync::Arc;
 
-/// Measures for how long a sync of the log has been due, and none has ended.
+/// Measures for how long a write or a sync of the log has been due, and none has ended.
 #[derive(Default)]
-struct SyncWatch {
+struct StallWatch {
     progress: u64,
     looked_ns: u64,
     waited_ns: u64,
 }
 
-impl SyncWatch {
+impl StallWatch {
     /// A gap between two looks counts only up to `gap_ms_max`, because the whole process may have stood still.
-    fn waited_ms(&mut self, log: &AofLog, gap_ms_max: u64) -> u64 {
-        let (progress, now_ns) = (log.sync_progress(), time::monotonic_ns());
-        let is_waiting = progress == self.progress && log.synced() < log.wanted() && log.stage() == AofStage::On;
+    fn waited_ms(&mut self, progress: u64, is_due: bool, gap_ms_max: u64) -> u64 {
+        let (is_waiting, now_ns) = (is_due && progress == self.progress, time::monotonic_ns());
         let gap_ns = now_ns.saturating_sub(self.looked_ns).min(gap_ms_max * 1_000_000);
         *self = Self { progress, looked_ns: now_ns, waited_ns: if is_waiting { self.waited_ns + gap_ns } else { 0 } };
         self.waited_ns / 1_000_000
@@ -40,7 +39,10 @@ pub(super) struct DataWatch {
     is_loaded: bool,
     /// Notified when the synced log has entered another epoch.
     entered: Arc<Notify>,
-    syncs: SyncWatch,
+    syncs: StallWatch,
+    writes: StallWatch,
+    /// The last known end of the records that the log has been given.
+    appended: u64,
     cores: CoreWatch,
     had_keys: bool,
     /// The last end of the log that a restart is known to find.
@@ -103,12 +105,19 @@ impl DataWatch {
         let hindrances = [
             (!self.is_loaded || store.is_unloaded(), Hindrance::Loading),
             (store.log.refuses() || store.fails_to_write_base(), Hindrance::LogFails),
-            (self.syncs.waited_ms(&store.log, stall_ms / 4) > FailoverRules::of(config).sync_ms(), Hindrance::LogHangs),
+            (self.disk_waited_ms(&store.log, stall_ms / 4) > FailoverRules::of(config).sync_ms(), Hindrance::LogHangs),
             (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),
             (store.shutdown.departure.is_announced(), Hindrance::Stopping),
             (store.is_stopped_by_failed_save(config) || lacks_checkpoint, Hindrance::SnapshotFails),
         ];
         hindrances.into_iter().find_map(|(applies, hindrance)| applies.then_some(hindrance))
+    }
+
+    /// With `appendfsync no`, a write may hang although nobody has asked for a sync.
+    fn disk_waited_ms(&mut self, log: &AofLog, gap_ms_max: u64) -> u64 {
+        let (is_on, written) = (log.stage() == AofStage::On, log.kept(Promise::Attempted));
+        let for_sync = self.syncs.waited_ms(log.sync_progress(), is_on && log.synced() < log.wanted(), gap_ms_max);
+        for_sync.max(self.writes.waited_ms(written, is_on && written < self.appended, gap_ms_max))
     }
 
     /// The figures are about a second old.
@@ -128,6 +137,7 @@ impl DataWatch {
         let store = &node.store;
         let head = store.stream.marked_head_unless_busy();
         self.last_write = head.map(|head| head.last_write);
+        self.appended = head.map_or(self.appended, |head| head.file_position);
         let head = head.and_then(|head| Some((head.place()?, head.file_position)));
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
         let (position, has_file) = (store.log.synced(), store.log.stage().is_as_promised());
