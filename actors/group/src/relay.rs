@@ -53,12 +53,13 @@ pub(super) async fn send_messages(bus: Arc<Bus>) {
         let mut former = std::mem::take(&mut queues);
         // The task of a link that has failed has dropped its queue.
         former.retain(|_, queue| Arc::strong_count(queue) > 1);
-        let mut receivers = Vec::new();
+        // While names are stale, two nodes may have one address. It gets a message once, and only if that is for both.
+        let mut receivers: BTreeMap<&NodeAddress, Vec<bool>> = BTreeMap::new();
         for (id, entry) in peers {
-            let queue = queues.entry(entry.address.clone()).or_insert_with_key(|address| {
+            queues.entry(entry.address.clone()).or_insert_with_key(|address| {
                 former.remove(address).unwrap_or_else(|| start_link(&bus, &reached, address))
             });
-            receivers.push((&entry.address, view.others.contains_key(id), queue.clone()));
+            receivers.entry(&entry.address).or_default().push(view.others.contains_key(id));
         }
         for OutgoingMessage { frame, is_for_others, is_for_own, embargo } in messages {
             if let Some((embargo, epoch)) = embargo
@@ -66,10 +67,9 @@ pub(super) async fn send_messages(bus: Arc<Bus>) {
             {
                 continue;
             }
-            for (address, _, queue) in
-                receivers.iter().filter(|(_, is_other, _)| if *is_other { is_for_others } else { is_for_own })
-            {
-                if !queue.push(frame.clone(), frame.len(), bytes_max) {
+            let is_meant = |is_other: &bool| if *is_other { is_for_others } else { is_for_own };
+            for (address, _) in receivers.iter().filter(|(_, nodes)| nodes.iter().all(is_meant)) {
+                if !queues[*address].push(frame.clone(), frame.len(), bytes_max) {
                     bus.complain(format!(
                         "Pub/Sub messages for {address} are dropped, beyond cluster-link-sendbuf-limit"
                     ));

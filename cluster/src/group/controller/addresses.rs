@@ -49,6 +49,10 @@ impl Addresses {
     }
 
     pub fn note_listed(&mut self, address: NodeAddress, run: u64, at_ms: u64) {
+        if self.run_at(&address) != Some(run) {
+            // The run's other addresses were not in doubt, so nobody has dialled them. Their silence counts from now.
+            self.listed.values_mut().filter(|answer| answer.run == run).for_each(|answer| answer.at_ms = at_ms);
+        }
         self.listed.insert(address, Answer { run, at_ms });
     }
 
@@ -77,5 +81,21 @@ impl Addresses {
 
     pub fn set_local_host(&mut self, host: String) {
         self.local_host = Some(host);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_name_displaces_the_first_only_once_that_stays_silent() {
+        let [own, stale] = ["own", "stale"].map(|host| NodeAddress { host: host.into(), port: 1, group_port: 2 });
+        let mut addresses = Addresses::default();
+        addresses.note_listed(own.clone(), 7, 0);
+        addresses.note_listed(stale.clone(), 7, 60_000);
+        assert_eq!(Vec::from_iter(addresses.all_listed_for(7)), [&own, &stale]);
+        addresses.note_listed(stale.clone(), 7, 60_000 + STALE_MS);
+        assert_eq!(Vec::from_iter(addresses.all_listed_for(7)), [&stale]);
     }
 }
