@@ -15,6 +15,8 @@ use std::io::{self, Write};
 use std::path::Path;
 
 const UNFINISHED: &str = "temp-seed";
+/// The ends of the names of certificates and settings, which an operator may have put back already.
+const SETTINGS: [&str; 5] = [".crt", ".key", ".pem", ".conf", ".acl"];
 
 pub fn arguments() -> Vec<Arg> {
     vec![
@@ -55,7 +57,8 @@ fn seed(
     let held = File::open(folder).with_context(|| cannot("open", folder))?;
     ensure!(!matches!(held.try_lock(), Err(TryLockError::WouldBlock)), "a server is running on {}", folder.display());
     // File systems put such entries on a new volume.
-    let is_content = |name: &String| name != "lost+found" && !name.starts_with('.');
+    let is_of_volume = |name: &str| name == "lost+found" || name.starts_with('.');
+    let is_content = |name: &String| !is_of_volume(name) && !SETTINGS.iter().any(|end| name.ends_with(end));
     if let Some(name) = names_in(folder)?.into_iter().find(is_content) {
         return Ok(writeln!(out, "nothing is copied: {} holds {name} already", folder.display())?);
     }

@@ -16,6 +16,7 @@ fn a_backup_or_a_snapshot_fills_a_new_folder_and_never_a_used_one() {
         for leftover in ["new/lost+found", "new/temp-seed/interrupted"] {
             fs::create_dir_all(path(leftover)).unwrap();
         }
+        fs::write(path("new/node.key"), "").unwrap();
         assert_has(&failing_tool(&["seed", &path("missing"), &folder]), "missing");
 
         let seed = ["seed", &path(source), &folder];
