@@ -149,6 +149,18 @@ fn flushall_cancels_a_running_snapshot_and_saves_an_empty_one() {
     assert_eq!(ask(&mut client, "DBSIZE"), "0");
 }
 
+#[test]
+fn the_save_of_a_flushall_has_ended_at_its_reply() {
+    for log in ["yes", "no"] {
+        let (_server, mut client) = start_connected(&["--appendonly", log, "--save", "3600 1000000"]);
+        for round in 1..=5 {
+            ask(&mut client, "FLUSHALL");
+            assert_eq!(info_number(&mut client, "rdb_saves"), 2 * round - 1);
+            assert_eq!(ask(&mut client, "SAVE"), "OK");
+        }
+    }
+}
+
 /// A server whose save takes a second, and has begun.
 fn start_saving_slowly() -> (Server, TestClient) {
     let (server, mut client) = start_connected(&["--enable-debug-command", "yes", "--rdb-key-save-delay", "10000"]);

@@ -1,12 +1,18 @@
 //! FLUSHALL with save points: the empty keyspace reaches the disk before the reply, so that a crash cannot bring the keys back.
 //!
-//! The snapshotter may be busy with a rewrite or a full sync for minutes, so the client writes this small file itself.
+//! The snapshotter may be busy with a rewrite or a full sync for minutes. The client then writes this small file itself.
 
 use super::{SnapshotJob, SnapshotMessage, keyless_snapshot};
+use crate::news::Topic;
 use crate::persistence::loading::disk_error;
 use crate::persistence::{Store, write_new};
 use crate::stream::log::AofStage;
+use simurgh_kernel::time;
 use simurgh_storage::aof::manifest::temporary_name;
+use std::time::Duration;
+
+/// How long FLUSHALL waits for the save that it has scheduled. That save may also get the keys of other clients.
+const SAVE_PATIENCE: Duration = Duration::from_secs(2);
 
 /// The name under which the empty snapshot is written before it replaces `db_file_name`.
 pub(crate) fn flush_file_name(db_file_name: &str) -> String {
@@ -15,11 +21,12 @@ pub(crate) fn flush_file_name(db_file_name: &str) -> String {
 
 impl Store {
     /// After FLUSHALL: cancels a running save, which would bring the data back, and schedules a new one if there are save points.
-    /// Returns true if the reply must wait for [`Store::save_flush`], because a restart would find the flush in no append-only file.
+    /// Returns true if the reply must wait for [`Store::save_flush`].
     #[cold]
     pub fn flushed_all(&self) -> bool {
         let has_save_points = !self.configuration.current().config.save_points.is_empty();
         let stage = self.log.stage();
+        // A restart would find the flush in no append-only file.
         let must_wait = has_save_points && (stage == AofStage::Off || stage.lacks_base());
         if let Some(engine) = &self.engine {
             self.snapshots.cancel(SnapshotJob::Save);
@@ -37,7 +44,7 @@ impl Store {
             self.snapshots.schedule(SnapshotJob::Save);
             self.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
         }
-        must_wait
+        has_save_points
     }
 
     /// Replaces the snapshot with an empty one, unless one from after the last FLUSHALL is there already. As in Redis, a failure
@@ -47,6 +54,12 @@ impl Store {
             self.checkpoint().await;
             return;
         }
+        // Redis has saved when it replies. The client's next SAVE or BGSAVE would be refused for a save that it has not asked for.
+        let is_saving = || {
+            let queue = self.snapshots.status();
+            queue.is_active(SnapshotJob::Save) || (queue.save_scheduled && queue.may_cut() && queue.saves.is_ok())
+        };
+        let _ = time::timeout(SAVE_PATIENCE, self.news.until(Topic::State, || !is_saving())).await;
         let mut last = self.snapshots.last_snapshots.lock().await;
         let Some(snapshot) = self.snapshots.unsaved_flush.lock().take() else { return };
         let name = self.configuration.current().config.names.db_file_name.clone();
