@@ -203,6 +203,7 @@ class Group(Deployment):
         for node in self.nodes:
             node.empty()
         self._tool("seed", self._backup, self.nodes[0].data)
+        # Not earlier: `seed` leaves a folder alone if it has any file.
         self._copy_certificates()
         self.start()
 
@@ -227,33 +228,31 @@ class Cluster(Deployment):
     """Two groups of three, and a third after the reshard. Each has more data than `maxmemory`."""
 
     name = "cluster"
-    _FIRST_PORT = 7001
+    _FIRST_PORTS = range(7001, 7007)
+    _LATER_PORTS = range(7007, 7010)
     _GROUP_SIZE = 3
 
     def __init__(self, folder: Path, binaries: Binaries) -> None:
         super().__init__(folder, binaries)
-        self.nodes = []
-        self._add_nodes(2 * self._GROUP_SIZE)
-        self._address = f"127.0.0.1:{self._FIRST_PORT}"
-        self._cli_options = ["-p", self._FIRST_PORT]
+        self.nodes = self._make_nodes(self._FIRST_PORTS, groups=2)
+        self._address = f"127.0.0.1:{self.nodes[0].port}"
+        self._cli_options = ["-p", self.nodes[0].port]
         self.access = {"kind": self.name, "ports": [node.port for node in self.nodes]}
 
-    def _add_nodes(self, count: int) -> list[Node]:
-        ports = range(self._FIRST_PORT, self._FIRST_PORT + len(self.nodes) + count)
+    def _make_nodes(self, ports: range, groups: int) -> list[Node]:
         lines = [
             "cluster-enabled yes",
-            f"cluster-groups {len(ports) // self._GROUP_SIZE}",
-            "group-peers " + " ".join(f"127.0.0.1:{port}" for port in ports),
+            f"cluster-groups {groups}",
+            "group-peers " + " ".join(f"127.0.0.1:{port}" for port in self._FIRST_PORTS),
             "group-secret A_LONG_RANDOM_TEXT",
             "group-durability quorum",
             "storage-engine fjall",
             "maxmemory 16mb",
         ]
-        added = [Node(self._installed, self.folder / str(port), port) for port in ports[-count:]]
-        self.nodes = self.nodes + added
-        for node in self.nodes:
+        nodes = [Node(self._installed, self.folder / str(port), port) for port in ports]
+        for node in nodes:
             node.configure("\n".join(lines) + "\n")
-        return added
+        return nodes
 
     def _check_health(self) -> None:
         self._tool("cluster", "status", self._address)
@@ -274,8 +273,9 @@ class Cluster(Deployment):
         self._upgrade_node_by_node("cluster", self._address)
 
     def reshard(self) -> None:
-        for node in self._add_nodes(self._GROUP_SIZE):
+        for node in self._make_nodes(self._LATER_PORTS, groups=3):
             node.start()
+            self.nodes.append(node)
         self.settle()
         self._tool("cluster", "rebalance", self._address, "--yes")
         assert all(primary.ask("DBSIZE") for primary in self.primaries()), "a group has no keys"
