@@ -9,7 +9,7 @@ use simurgh_node::registry::inbox::WaitEnd;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_store::control::pause::Paused;
+use simurgh_store::control::pause::{Paused, clock_ms};
 use std::sync::atomic::Ordering::Relaxed;
 
 pub use super::client_kill::kill;
@@ -139,9 +139,9 @@ pub fn pause(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
         (_, true, _) => Paused::Writes,
         (_, false, false) => return Err(CommandError::Text("ERR CLIENT PAUSE mode must be WRITE or ALL")),
     };
-    let ends_ms = timeout_ms(args.at(2))?.checked_add(client.batch.now_ms);
-    let ends_ms = ends_ms.ok_or(CommandError::Text("ERR timeout is out of range"))?;
-    client.node.store.pause.begin(wanted, ends_ms, client.batch.now_ms);
+    let (lasts_ms, now_ms) = (timeout_ms(args.at(2))?, clock_ms());
+    lasts_ms.checked_add(client.batch.now_ms).ok_or(CommandError::Text("ERR timeout is out of range"))?;
+    client.node.store.pause.begin(wanted, now_ms.saturating_add(lasts_ms), now_ms);
     client.reply.ok();
     Ok(())
 }

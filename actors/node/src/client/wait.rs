@@ -15,11 +15,10 @@ use crate::client::Client;
 use crate::client::deferred::DeferredRead;
 use crate::client::late_reply::LateReply;
 use crate::readers::ReadTurn;
-use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::blocking::{Waiter, WaiterState};
 use simurgh_storage::walk::Walk;
-use simurgh_store::control::pause::{Pause, Paused};
+use simurgh_store::control::pause::{Pause, Paused, clock_ms};
 use simurgh_store::persistence::engine::Loads;
 use simurgh_store::shard::census::Census;
 use simurgh_store::stream::throttle::WriterWait;
@@ -181,7 +180,7 @@ impl KeyWait {
     #[cold]
     pub fn is_held_back(&self, pause: &Pause) -> bool {
         let writes = Command::Data(self.waiter.command).spec().flags.contains(CommandFlags::WRITE);
-        pause.at(time::wall_ms).is_some_and(|paused| paused == Paused::All || writes)
+        pause.at(clock_ms).is_some_and(|paused| paused == Paused::All || writes)
     }
 
     /// Whether another client may have run the command already, and its reply will enter this client's cache.

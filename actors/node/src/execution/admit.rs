@@ -22,13 +22,12 @@ use crate::execution::role_rules::{
 };
 use crate::execution::routing::Router;
 use crate::execution::user_limits::check_limits;
-use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Origin, TableError, check_arity};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_scripting::ScriptFlags;
 use simurgh_storage::Effects;
-use simurgh_store::control::pause::Paused;
+use simurgh_store::control::pause::{Paused, clock_ms};
 use simurgh_store::scripting::intent::may_write;
 
 const SAVE_FAILED: CommandError = CommandError::Text(
@@ -247,7 +246,7 @@ impl<'a> Admission<'a> {
 /// Whether CLIENT PAUSE holds a request back. What would be refused anyway is refused at once.
 #[inline]
 pub fn is_held_back(session: &Session, incoming: &Incoming, next: &Prepared) -> bool {
-    session.node.store.pause.at(time::wall_ms).is_some_and(|paused| waits_for_end_of(session, paused, incoming, next))
+    session.node.store.pause.at(clock_ms).is_some_and(|paused| waits_for_end_of(session, paused, incoming, next))
 }
 
 #[cold]

@@ -40,6 +40,12 @@ pub enum WriteFence {
     Unconfirmed = 256,
 }
 
+/// The clock of a pause. On the wall clock, a step back would lengthen a pause, or bring back one that has ended.
+#[must_use]
+pub fn clock_ms() -> i64 {
+    (time::monotonic_ns() / 1_000_000).cast_signed()
+}
+
 /// The pause of a node.
 #[derive(Debug, Default)]
 pub struct Pause {
@@ -121,13 +127,13 @@ impl Pause {
     /// Whether a pause is set. Active expiry and eviction stop during one.
     #[must_use]
     pub fn is_active(&self) -> bool {
-        self.at(time::wall_ms).is_some()
+        self.at(clock_ms).is_some()
     }
 
-    /// The current pause and its deadline, in milliseconds of Unix time.
+    /// The current pause and its deadline by [`clock_ms`].
     #[must_use]
     pub fn state(&self) -> Option<(Paused, i64)> {
-        self.at(time::wall_ms)
+        self.at(clock_ms)
             .map(|paused| (paused, if self.is_fenced() { i64::MAX } else { self.ends_ms.load(Ordering::Acquire) }))
     }
 
@@ -168,8 +174,7 @@ impl Pause {
         loop {
             let changed = self.news.next(Topic::State);
             let Some((_, ends_ms)) = self.state().filter(|_| self.endings() == endings) else { return };
-            let left_ms = u64::try_from(ends_ms - time::wall_ms()).unwrap_or(0).clamp(1, 1000);
-            // Wait in steps, because the wall clock may be changed.
+            let left_ms = u64::try_from(ends_ms - clock_ms()).unwrap_or(0).clamp(1, 1000);
             let _ = time::timeout(Duration::from_millis(left_ms), changed).await;
         }
     }

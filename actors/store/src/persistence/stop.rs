@@ -262,7 +262,7 @@ impl Store {
 
     fn fence_writes(&self) {
         planted!(StopUsesPause, {
-            return self.pause.begin(crate::control::pause::Paused::Writes, i64::MAX, time::wall_ms());
+            return self.pause.begin(crate::control::pause::Paused::Writes, i64::MAX, 0);
         });
         self.pause.raise_fence(WriteFence::FinalSnapshot);
     }
