@@ -91,8 +91,7 @@ impl Steps for ReplicationGroup {
 
     async fn endure(&mut self, fault: LastingFault) {
         self.settle().await;
-        let count = self.members.len();
-        let victim = (self.primary + 1 + self.random.index(count - 1)) % count;
+        let victim = (self.primary + 1 + self.random.index(self.members.len() - 1)) % self.members.len();
         lasting::endure(&self.world, &mut self.members, victim, fault).await;
     }
 
@@ -443,8 +442,7 @@ impl ReplicationGroup {
     async fn count_replicas(&mut self, node: usize, parent: usize) {
         self.partition(node, parent, 1500);
         let token = self.random.bits().to_string();
-        let commands = format!("SET waited {token}");
-        if text(&self.members[self.primary].ask(&commands).await) != "OK" {
+        if text(&self.members[self.primary].ask(&format!("SET waited {token}")).await) != "OK" {
             return;
         }
         let Ok(Value::Integer(counted)) = self.members[self.primary].client.ask("WAIT 4 100").await else {

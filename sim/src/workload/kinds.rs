@@ -197,7 +197,8 @@ impl Kinds {
             self.worker.world.find(Finding::Broken, what);
             return;
         };
-        let may_change = held.pending(&self.steps).any(|step| self.worker.world.may_still_come(step.sent_ns));
+        let may_change = held.pending(&self.steps).any(|step| self.worker.world.may_still_come(step.sent_ns))
+            || (self.steps.len() > held.done && self.worker.world.may_undo_loss());
         let is_certain = held.is_certain && !may_change;
         self.steps.truncate(held.done);
         let is_settled = is_certain && !self.refusable().iter().any(|step| step.fate == WriteFate::Refused);

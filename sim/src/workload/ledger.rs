@@ -126,10 +126,9 @@ impl LedgerClient {
         if self.worker.world.options.nothing_may_be_lost() {
             self.seen = last;
         }
-        let may_come = |sent: &Sent| {
-            sent.number > last && sent.fate == WriteFate::Unknown && self.worker.world.may_still_come(sent.sent_ns)
-        };
-        if self.sent.iter().any(may_come) {
+        let world = &self.worker.world;
+        let is_open = |sent: &Sent| sent.fate == WriteFate::Unknown && world.may_still_come(sent.sent_ns);
+        if self.sent.iter().any(|sent| sent.number > last && (is_open(sent) || world.may_undo_loss())) {
             (self.generation, self.seen) = (self.generation + 1, 0);
             self.sent.clear();
         }

@@ -268,6 +268,11 @@ impl SimWorld {
         self.nodes.len() > 1 || !self.shared().crashes.iter().any(|crash| crash.ns >= sent_ns)
     }
 
+    /// Whether lost writes may return, because a further forced promotion goes to a node that still has them.
+    pub fn may_undo_loss(&self) -> bool {
+        !self.options.has_groups() && !self.shared().losses_ns.is_empty()
+    }
+
     /// Notes that nothing passes between the server and its clients, from now on until then.
     pub fn troubled(&self, until_ns: u64) {
         self.shared().troubles.push((time::monotonic_ns(), until_ns));

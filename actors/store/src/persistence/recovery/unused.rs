@@ -12,7 +12,7 @@ use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::manifest::{Manifest, temporary_name};
+use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::lineage::{Lineage, ReplicationId};
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
@@ -20,7 +20,9 @@ use std::io;
 
 /// With `appendonly no`: warns of append-only files. `loaded` is the snapshot, if there is one.
 pub(super) async fn beside_snapshot(disk: &dyn Disk, place: &AofLocation, loaded: Option<&str>) {
-    let has_folder = disk.list(&place.folder).await.is_ok_and(|names| names.iter().any(|name| name != ENGINE_FOLDER));
+    let names = disk.list(&place.folder).await.unwrap_or_default();
+    let has_folder = names.iter().any(|name| name != ENGINE_FOLDER);
+    discard_partial_bases(disk, place, &names).await;
     let has_single = disk.length(&place.prefix).await.is_ok();
     for (_, path) in [(has_folder, &place.folder), (has_single, &place.prefix)].into_iter().filter(|(has, _)| *has) {
         tracing::warn!(
@@ -28,6 +30,17 @@ pub(super) async fn beside_snapshot(disk: &dyn Disk, place: &AofLocation, loaded
              SHUTDOWN NOSAVE and start with `--appendonly yes`; CONFIG SET appendonly yes would replace it",
             loaded.unwrap_or("no data")
         );
+    }
+}
+
+/// BGREWRITEAOF works without a log too, and a crash leaves its file. Beside an increment that no manifest names, the file must stay:
+/// it tells a later start that the increment belongs to an unfinished log.
+async fn discard_partial_bases(disk: &dyn Disk, place: &AofLocation, names: &[String]) {
+    if names.contains(&manifest_name(&place.prefix)) || !names.iter().any(|name| name.contains(".incr")) {
+        let temporary = temporary_name(&format!("{}.", place.prefix));
+        for name in names.iter().filter(|name| name.starts_with(&temporary) && name.contains(".base.")) {
+            let _ = disk.unlink(&place.path(name)).await;
+        }
     }
 }
 
