@@ -117,7 +117,8 @@ impl DataWatch {
     fn disk_waited_ms(&mut self, log: &AofLog, gap_ms_max: u64) -> u64 {
         let (is_on, written) = (log.stage() == AofStage::On, log.kept(Promise::Attempted));
         let for_sync = self.syncs.waited_ms(log.sync_progress(), is_on && log.synced() < log.wanted(), gap_ms_max);
-        for_sync.max(self.writes.waited_ms(written, is_on && written < self.appended, gap_ms_max))
+        // Writes also wait for the syncs of a new increment, which are progress.
+        for_sync.max(self.writes.waited_ms(written + log.sync_progress(), is_on && written < self.appended, gap_ms_max))
     }
 
     /// The figures are about a second old.

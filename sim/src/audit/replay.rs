@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use simurgh_kernel::time;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_store::stream::commitment::CopyState;
 use simurgh_system::Node;
 
 use super::{Contents, Way};
@@ -53,7 +54,9 @@ pub async fn judge_files(world: &SimWorld, node: &SimNode) -> Option<()> {
         time::sleep(Duration::from_millis(1)).await;
         let server = node.server().filter(|server| server.status().has_aof && !has_passing_index(server))?;
         let log = &server.store.log;
-        let is_written = log.safe() == log.end() && log.queued_bytes() == 0 && !log.refuses();
+        // A member that has given up its copy keeps a part of the failed batch, until it has loaded its files again.
+        let has_copy = !server.store.commitment.is_in_group() || server.store.commitment.copy() != CopyState::Unknown;
+        let is_written = has_copy && log.safe() == log.end() && log.queued_bytes() == 0 && !log.refuses();
         let Some((_, contents)) = is_written.then(|| Contents::read(&server)).flatten() else { continue };
         let is_synced = log.synced() == log.end() && !node.platter.has_lied();
         let disk = if is_synced { node.platter.after_power_loss(time::monotonic_ns()) } else { node.platter.clone() };

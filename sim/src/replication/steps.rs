@@ -37,21 +37,6 @@ pub struct ReplicationGroup {
     network: Faults,
 }
 
-impl ReplicationGroup {
-    pub fn new(world: &SimWorld) -> Self {
-        let mut random = SeededRandom::of(world.options.seed, "replication");
-        let members = world.nodes.iter().map(|node| GroupMember::draw(world, node, &mut random)).collect();
-        let network = Faults {
-            latency_ns: 100_000..*random.pick(&[500_000, 5_000_000]),
-            window_bytes: 1024..*random.pick(&[2048, 65_536]),
-            reset_one_in: world.options.network.reset_one_in,
-            ..Faults::default()
-        };
-        world.set_resting(true);
-        Self { members, primary: 0, world: world.clone(), history: GroupHistory::new(world.clone()), random, network }
-    }
-}
-
 impl Steps for ReplicationGroup {
     async fn begin(&mut self) {
         self.members[0].start().await;
@@ -101,6 +86,19 @@ impl Steps for ReplicationGroup {
 }
 
 impl ReplicationGroup {
+    pub fn new(world: &SimWorld) -> Self {
+        let mut random = SeededRandom::of(world.options.seed, "replication");
+        let members = world.nodes.iter().map(|node| GroupMember::draw(world, node, &mut random)).collect();
+        let network = Faults {
+            latency_ns: 100_000..*random.pick(&[500_000, 5_000_000]),
+            window_bytes: 1024..*random.pick(&[2048, 65_536]),
+            reset_one_in: world.options.network.reset_one_in,
+            ..Faults::default()
+        };
+        world.set_resting(true);
+        Self { members, primary: 0, world: world.clone(), history: GroupHistory::new(world.clone()), random, network }
+    }
+
     async fn step(&mut self) {
         let node = self.random.index(self.members.len());
         match (self.random.below(14), self.members[node].parent) {
@@ -356,8 +354,7 @@ impl ReplicationGroup {
         self.world.set_resting(false);
         wires::cut(address_of(primary).ip(), address_of(node).ip(), time::monotonic_in(10_000));
         let is_ordered = self.random.chance(2);
-        let timeout = if is_ordered { "" } else { " TIMEOUT 200" };
-        let order = format!("FAILOVER TO {}{timeout}", host_and_port(Some(node)));
+        let order = format!("FAILOVER TO {}", host_and_port(Some(node))) + if is_ordered { "" } else { " TIMEOUT 200" };
         if self.write_probe().await.is_some() && text(&self.members[primary].ask(&order).await) == "OK" {
             self.pause(200).await;
             if is_ordered {
