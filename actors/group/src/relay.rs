@@ -17,7 +17,7 @@ use simurgh_store::news::Topic;
 use simurgh_store::services;
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::Promise;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
@@ -87,19 +87,27 @@ async fn is_released(node: &Node, embargo: &Embargo, epoch: u64) -> bool {
     is_same_role()
 }
 
-/// The runs of the processes that have a link. A stale name may lead to one of them, whose subscribers would get each message twice.
+/// The processes that have a link. A stale name may lead to one of them, whose subscribers would get each message twice.
+///
+/// Each is known by its run and by its socket's address, because the run changes once the process has loaded its data.
 #[derive(Default)]
-struct Reached(Lock<BTreeSet<u64>>);
+struct Reached(Lock<BTreeMap<u64, String>>);
 
 /// The one link to a process.
 struct Claim<'a>(&'a Reached, u64);
 
 impl Reached {
     /// Returns `None` if the process that has answered at `address` gets the messages by another link, or by the change stream.
-    fn claim(&self, node: &Node, address: &NodeAddress, run: u64) -> Option<Claim<'_>> {
+    fn claim(&self, node: &Node, address: &NodeAddress, dialled: &Dialled) -> Option<Claim<'_>> {
+        let (run, socket) = (dialled.run, dialled.stream.remote_address().ok()?.to_string());
         let is_other = |fellow: &NodeView| fellow.run == Some(run) && fellow.entry.address != *address;
-        let is_free = !node.group.view()?.nodes.iter().any(is_other) && self.0.lock().insert(run);
-        is_free.then(|| Claim(self, run))
+        let is_other_fellow = node.group.view()?.nodes.iter().any(is_other);
+        let mut reached = self.0.lock();
+        if is_other_fellow || reached.contains_key(&run) || reached.values().any(|other| *other == socket) {
+            return None;
+        }
+        reached.insert(run, socket);
+        Some(Claim(self, run))
     }
 }
 
@@ -118,7 +126,7 @@ fn start_link(bus: &Arc<Bus>, reached: &Arc<Reached>, address: &NodeAddress) -> 
             let Ok(first) = time::timeout(bus.timeout, frames.take()).await else { continue };
             // As in Redis, messages for a node that cannot be reached are lost.
             if let Ok(dialled) = bus.within(bus.introduce(&address)).await
-                && let Some(_claim) = reached.claim(&bus.node, &address, dialled.run)
+                && let Some(_claim) = reached.claim(&bus.node, &address, &dialled)
             {
                 let _ = carry(&bus, &address, dialled, first, &frames).await;
             }

@@ -196,7 +196,7 @@ async fn hear(
                 }
                 // As in Redis, a node that loads refuses PING.
                 None if text(&value).starts_with("LOADING") => break,
-                None => return Ok(world.find(Finding::Broken, format!("{name} hears {value:?}"))),
+                None => world.find(Finding::Broken, format!("{name} hears {value:?}")),
             }
         }
     }
