@@ -6,7 +6,7 @@ use simurgh_cluster::group::relay::{KEEP_ALIVE, RelayedMessage};
 use simurgh_cluster::group::{NodeAddress, NodeView};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::net::{ReadExt, split};
+use simurgh_kernel::net::{Address, ReadExt, split};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::observers::NO_CLIENT;
@@ -21,9 +21,12 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
+use std::time::Duration;
 
 /// Small frames are joined into writes of this size.
 const WRITE_BYTES: usize = 64 << 10;
+/// How long an ended link is remembered. No other link takes that long to connect.
+const REMEMBERED_NS: u64 = 600_000_000_000;
 
 /// Gives another node's message to the subscribers here.
 pub(super) fn deliver(node: &Node, message: &RelayedMessage) {
@@ -87,33 +90,53 @@ async fn is_released(node: &Node, embargo: &Embargo, epoch: u64) -> bool {
     is_same_role()
 }
 
-/// The processes that have a link. A stale name may lead to one of them, whose subscribers would get each message twice.
-///
-/// Each is known by its run and by its socket's address, because the run changes once the process has loaded its data.
+/// The processes that have a link, or have lately had one. A stale name may lead to one of them, whose subscribers would get each
+/// message twice.
 #[derive(Default)]
-struct Reached(Lock<BTreeMap<u64, String>>);
+struct Reached(Lock<Vec<ReachedProcess>>);
+
+struct ReachedProcess {
+    /// The run changes once the process has loaded its data, so the socket's address counts too.
+    run: u64,
+    socket: Address,
+    /// The address of its link.
+    dialled: NodeAddress,
+    /// When that link has ended.
+    ended_ns: Option<u64>,
+}
 
 /// The one link to a process.
-struct Claim<'a>(&'a Reached, u64);
+struct Claim<'a> {
+    reached: &'a Reached,
+    run: u64,
+    /// A link under another name may have sent the process what this link's queue still holds.
+    follows_other_link: bool,
+}
 
 impl Reached {
     /// Returns `None` if the process that has answered at `address` gets the messages by another link, or by the change stream.
     fn claim(&self, node: &Node, address: &NodeAddress, dialled: &Dialled) -> Option<Claim<'_>> {
-        let (run, socket) = (dialled.run, dialled.stream.remote_address().ok()?.to_string());
+        let (run, socket) = (dialled.run, dialled.stream.remote_address().ok()?);
         let is_other = |fellow: &NodeView| fellow.run == Some(run) && fellow.entry.address != *address;
         let is_other_fellow = node.group.view()?.nodes.iter().any(is_other);
-        let mut reached = self.0.lock();
-        if is_other_fellow || reached.contains_key(&run) || reached.values().any(|other| *other == socket) {
+        let is_same = |process: &ReachedProcess| process.run == run || process.socket == socket;
+        let mut processes = self.0.lock();
+        if is_other_fellow || processes.iter().any(|process| is_same(process) && process.ended_ns.is_none()) {
             return None;
         }
-        reached.insert(run, socket);
-        Some(Claim(self, run))
+        let follows_other_link = processes.iter().any(|process| is_same(process) && process.dialled != *address);
+        let is_recent = |ended_ns: u64| time::monotonic_ns() - ended_ns < REMEMBERED_NS;
+        processes.retain(|process| !is_same(process) && process.ended_ns.is_none_or(is_recent));
+        processes.push(ReachedProcess { run, socket, dialled: address.clone(), ended_ns: None });
+        Some(Claim { reached: self, run, follows_other_link })
     }
 }
 
 impl Drop for Claim<'_> {
     fn drop(&mut self) {
-        self.0.0.lock().remove(&self.1);
+        if let Some(process) = self.reached.0.lock().iter_mut().find(|process| process.run == self.run) {
+            process.ended_ns = Some(time::monotonic_ns());
+        }
     }
 }
 
@@ -123,11 +146,15 @@ fn start_link(bus: &Arc<Bus>, reached: &Arc<Reached>, address: &NodeAddress) -> 
     core::spawn(bus.node.store.supervisor.clone().task(services::BUS_LINK, async move {
         // The queue has no other owner once the node has left the map.
         while Arc::strong_count(&frames) > 1 {
-            let Ok(first) = time::timeout(bus.timeout, frames.take()).await else { continue };
+            let Ok(mut first) = time::timeout(bus.timeout, frames.take()).await else { continue };
             // As in Redis, messages for a node that cannot be reached are lost.
             if let Ok(dialled) = bus.within(bus.introduce(&address)).await
-                && let Some(_claim) = reached.claim(&bus.node, &address, &dialled)
+                && let Some(claim) = reached.claim(&bus.node, &address, &dialled)
             {
+                if claim.follows_other_link {
+                    first.clear();
+                    let _ = time::timeout(Duration::ZERO, frames.take()).await;
+                }
                 let _ = carry(&bus, &address, dialled, first, &frames).await;
             }
         }
