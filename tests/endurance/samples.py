@@ -29,11 +29,16 @@ def _with_children(process: int) -> list[int]:
     return [process, *(each for child in children for each in _with_children(child))]
 
 
+def _anonymous_bytes(process: int) -> int:
+    """Leaves out the binary's pages. The kernel drops those that lie idle, and that would hide a leak."""
+    resident, of_files = map(int, Path(f"/proc/{process}/statm").read_text().split()[1:3])
+    return (resident - of_files) * os.sysconf("SC_PAGE_SIZE")
+
+
 def _measure(node: Node) -> dict[str, float]:
     processes = _with_children(node.server.process.pid)
-    pages = sum(int(Path(f"/proc/{process}/statm").read_text().split()[1]) for process in processes)
     return {
-        MEMORY: pages * os.sysconf("SC_PAGE_SIZE") / _MIB,
+        MEMORY: sum(map(_anonymous_bytes, processes)) / _MIB,
         DISK: sum(path.stat().st_blocks * 512 for path in node.data.rglob("*")) / _MIB,
         FILES: sum(len(os.listdir(f"/proc/{process}/fd")) for process in processes),
     }
