@@ -53,6 +53,10 @@ impl<'a> ReplicaLink<'a> {
         } else {
             let path = sync_file_name(self.client.id);
             let sent = self.send_through_file(&path).await;
+            if matches!(sent, Err(LinkError::Snapshot(SnapshotError::Disk { .. }))) {
+                // Other replicas may be quick enough to need no file.
+                self.node.store.replication.syncs_by_file_until_ns.store(0, Relaxed);
+            }
             let _ = self.node.store.disk.unlink(&path).await;
             sent
         }

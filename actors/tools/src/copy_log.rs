@@ -100,8 +100,8 @@ pub fn copy_log(
     for name in names_in(&to.path)? {
         narrow_like(&to.path.join(&name), &from.path.join(&name))?;
     }
-    user_file::add_to_backup(target, UserFile::of_member(&from.data_folder()), out)?;
     if to.path != target {
+        user_file::add_to_backup(target, UserFile::of_folder(source), out)?;
         narrow_like(&to.path, &from.path)?;
     }
     folder.open_like(Some(if to.path == target { &from.path } else { source }))?;

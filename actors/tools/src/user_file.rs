@@ -9,7 +9,7 @@ use crate::remote::{RemoteServer, text_of};
 use crate::reply_fields::items_of;
 use anyhow::{Context as _, Result, anyhow};
 use simurgh_cluster::group::{STATE_FILE, SavedState};
-use simurgh_protocol::acl::{AclUser, AclUsers, ChannelDefault, DEFAULT_USER};
+use simurgh_protocol::acl::{AclUser, AclUsers, ChannelDefault};
 use simurgh_protocol::config::plain_text;
 use simurgh_protocol::resp::decode::Value;
 use std::fs::{self, File};
@@ -32,12 +32,13 @@ impl UserFile {
         Self::parse(&path.to_string_lossy(), &fs::read(path).with_context(|| cannot("read", path))?)
     }
 
-    /// The users that the member with this data folder knows from its group. Any other folder has none.
-    pub fn of_member(folder: &Path) -> Result<Self> {
+    /// The users that the member with this data folder knows from its group, or those of a backup. Any other folder has none.
+    pub fn of_folder(folder: &Path) -> Result<Self> {
         let path = folder.join(STATE_FILE);
         let bytes = match fs::read(&path) {
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
-                return Ok(Self(Vec::new()));
+                let path = folder.join(NAME);
+                return if path.exists() { Self::read(&path) } else { Ok(Self(Vec::new())) };
             }
             read => read.with_context(|| cannot("read", &path))?,
         };
@@ -50,7 +51,10 @@ impl UserFile {
     pub async fn of_server(server: &mut RemoteServer) -> Result<Self> {
         let listed = server.ask(&["ACL", "LIST"]).await?;
         let lines: Vec<_> = items_of(&listed).iter().map(bytes_of).collect();
-        Self::parse("ACL LIST", &lines.join(&b'\n'))
+        let mut users = Self::parse("ACL LIST", &lines.join(&b'\n'))?;
+        let untouched = AclUsers::new(b"").default_user().line();
+        users.0.retain(|user| user.line() != untouched);
+        Ok(users)
     }
 
     fn parse(origin: &str, text: &[u8]) -> Result<Self> {
@@ -101,7 +105,7 @@ fn bytes_of(reply: &Value) -> Vec<u8> {
 /// Adds the users to a backup, for its owner alone. Users that could not be read cost a warning, because the keys matter more.
 pub fn add_to_backup(folder: &Path, users: Result<UserFile>, out: &mut dyn Write) -> Result<()> {
     let users = match users {
-        Ok(users) if users.0.iter().all(|user| user.name() == DEFAULT_USER) => return Ok(()),
+        Ok(users) if users.0.is_empty() => return Ok(()),
         Ok(users) => users,
         Err(error) => return Ok(writeln!(out, "warning: the backup has no users: {error:#}")?),
     };

@@ -38,7 +38,7 @@ const LINE_BYTES_MAX: usize = 4096;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
     /// The peer answered a request with an error, or with something unexpected.
-    #[error("the reply to {request} was '{reply}'")]
+    #[error("the reply to {request} was `{reply}`")]
     Refused {
         /// The command.
         request: &'static str,

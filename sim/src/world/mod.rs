@@ -270,7 +270,7 @@ impl SimWorld {
 
     /// Whether lost writes may return, because a further forced promotion goes to a node that still has them.
     pub fn may_undo_loss(&self) -> bool {
-        !self.options.has_groups() && !self.shared().losses_ns.is_empty()
+        self.nodes.len() > 1 && !self.options.has_groups() && !self.shared().losses_ns.is_empty()
     }
 
     /// Notes that nothing passes between the server and its clients, from now on until then.

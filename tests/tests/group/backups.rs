@@ -1,6 +1,6 @@
 //! A copy of a member's folder has the group's writes, or says what it may lack.
 
-use super::nodes::{primary_of, three};
+use super::nodes::{GroupNode, primary_of, three};
 use simurgh_tests::kit::{ask, assert_has, connect, info, info_number, start, tool, wait_until};
 use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
@@ -41,6 +41,8 @@ fn a_backup_brings_the_users_of_a_group_back() {
     assert_has(&tool(&["backup", &data, &backup]), &format!("simurgh import {users} ADDRESS"));
     assert_has(&tool(&["seed", &backup, &seeded]), &format!("simurgh import {users} ADDRESS"));
     assert_eq!(std::fs::metadata(&users).unwrap().mode() & 0o777, 0o600);
+    tool(&["backup", &backup, &format!("{backup}-copy")]);
+    assert_eq!(std::fs::read(format!("{backup}-copy/users.acl")).unwrap(), std::fs::read(&users).unwrap());
 
     let [first, second, _third] = three("");
     let address = second.server.address.to_string();
@@ -50,6 +52,16 @@ fn a_backup_brings_the_users_of_a_group_back() {
     wait_until("the new group has the user", || first.ask("ACL LIST") == a.ask("ACL LIST"));
     assert_eq!(first.ask("AUTH app secret"), "OK");
     assert_eq!(ask(&mut connect(&start(&["--aclfile", &users])), "AUTH app secret"), "OK");
+}
+
+#[test]
+fn a_backup_has_the_rules_that_a_group_keeps_for_default() {
+    let mut a = GroupNode::start("a", "");
+    assert_eq!([a.ask("GROUP CREATE"), a.ask("ACL SETUSER default -flushall")], ["OK", "OK"]);
+    a.server.terminate().unwrap();
+    let [data, backup] = ["", "backup"].map(|name| a.server.folder().join(name).display().to_string());
+    tool(&["backup", &data, &backup]);
+    assert_has(&std::fs::read_to_string(format!("{backup}/users.acl")).unwrap(), "-flushall");
 }
 
 #[test]

@@ -104,6 +104,16 @@ fn a_deleted_folder_is_written_anew() {
 }
 
 #[test]
+fn a_stop_right_after_the_folder_was_deleted_loses_nothing() {
+    let mut fixture = DiskFixture::start("always");
+    fixture.run(&["SET key new"]);
+    std::fs::remove_dir_all(fixture.server.folder().join("appendonlydir")).expect("it is there");
+    assert!(fixture.server.terminate().expect("it ends").success());
+    fixture.restart();
+    assert_eq!(fixture.ask("GET key"), "new");
+}
+
+#[test]
 fn a_sync_without_space_or_quota_refuses_writes_until_the_file_is_rewritten() {
     for (mode, failure) in [("always", "sync 28"), ("everysec", "sync 122")] {
         let mut fixture = DiskFixture::start(mode);

@@ -33,7 +33,7 @@ fn a_lag_that_cannot_be_measured_refuses_reads_and_is_logged() {
     let mut primary = Peer::ours("--user copier on >pw +psync +replconf +ping");
     let mut replica = primary.replica("--masteruser copier --masterauth pw");
     replica.ask("CONFIG SET replica-max-lag-ms 100000");
-    wait_until("the cause is logged", || replica.server.has_logged("the reply to INFO was '-NOPERM"));
+    wait_until("the cause is logged", || replica.server.has_logged("the reply to INFO was `-NOPERM"));
     assert_has(&replica.ask("GET k"), "MASTERDOWN");
     assert_eq!(replica.info("replica_lag_ms"), "-1");
     primary.ask("ACL SETUSER copier +info");

@@ -27,7 +27,11 @@ pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
         match outcome {
             Ok(()) => held.send(ShardMessage::Record(record)),
             Err(error) => {
-                tracing::warn!("The cluster's library {} is not in force here: {}", name.escape_ascii(), error.reply())
+                tracing::warn!(
+                    "The cluster's library {} is not in force here: '{}'",
+                    name.escape_ascii(),
+                    error.reply()
+                )
             }
         }
     }

@@ -75,7 +75,7 @@ async fn send_libraries(node: &Node, socket: &mut NetStream) -> Result<(), LinkE
         let arguments = [&b"RESTORE"[..], &payload, b"APPEND"];
         let reply = PeerExchange::new(socket, &[], timeout_of(node)).ask(command, &arguments).await?;
         if reply != b"+OK" && !(reply.starts_with(b"-ERR Library ") && reply.ends_with(b" already exists")) {
-            tracing::warn!("The target of a migration refuses the library {name}: {}", reply.escape_ascii());
+            tracing::warn!("The target of a migration refuses the library {name}: '{}'", reply.escape_ascii());
         }
     }
     Ok(())

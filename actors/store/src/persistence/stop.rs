@@ -2,6 +2,7 @@
 
 use super::AofLocation;
 use super::snapshotter::SnapshotJob;
+use super::snapshotter::deletion::missing_increment;
 use super::snapshotter::replay_cost::ReplayCost;
 use crate::control::pause::WriteFence;
 use crate::news::Topic;
@@ -170,6 +171,8 @@ impl Store {
             self.shutdown.force();
         } else if !self.base_before_stop().await {
             return false;
+        } else if let Some(path) = missing_increment(self).await {
+            self.replace_deleted_log(&path).await;
         } else if saves || self.configuration.current().config.save_points.is_empty() {
             self.rewrite_before_stop().await;
         }
@@ -180,6 +183,19 @@ impl Store {
             None => self.save_before_stop().await,
         };
         is_saved || forced
+    }
+
+    /// The stop goes on whatever the outcome, because whoever has deleted the whole data folder wants no data.
+    async fn replace_deleted_log(&self, path: &str) {
+        tracing::error!("{path} has been deleted or moved. The append-only file is written anew before exiting");
+        if self.has_data_only_in_files() || self.scripting.running.is_busy() {
+            return;
+        }
+        let quiet = self.snapshots.quiesce().await;
+        let ended = self.begin_snapshot(&mut quiet.suspend(&self.shards).await, SnapshotJob::Rewrite);
+        if let Some(ended) = ended {
+            let _ = ended.await;
+        }
     }
 
     /// Spares the next start a slow replay. The log has all data, so the stop goes on whatever the outcome.

@@ -75,7 +75,7 @@ pub enum RecoveryError {
     #[error("{path}: {error}{}", snapshot_advice(error))]
     Base { path: String, error: ReadError },
     #[error(
-        "{path}: the command '{name}' at byte {offset} is not one that this server can replay. Run BGREWRITEAOF on the server \
+        "{path}: the command `{name}` at byte {offset} is not one that this server can replay. Run BGREWRITEAOF on the server \
          that wrote the file, and use the result. `accept-loss yes` skips such commands"
     )]
     UnknownCommand { path: String, name: String, offset: u64 },
@@ -86,7 +86,7 @@ pub enum RecoveryError {
     )]
     Loss { path: String, refusal: MoveRefused },
     #[error(
-        "{path}: a library of functions does not load: {error}. Delete it on the server that wrote the file, and save again"
+        "{path}: a library of functions does not load: '{error}'. Delete it on the server that wrote the file, and save again"
     )]
     Library { path: String, error: String },
     #[error("{path}: the definitions of indexes do not load: {error}. Use the version of Simurgh that wrote the file")]

@@ -16,19 +16,16 @@ pub(super) struct DeletionWatch {
 }
 
 impl DeletionWatch {
-    /// Schedules a rewrite if the increment that is being written is gone. It cannot bring back the files of a storage engine.
+    /// Schedules a rewrite if the increment that is being written is gone.
     pub async fn look(&mut self, store: &Store) {
         let now_ns = time::monotonic_ns();
-        if now_ns < self.next_look_ns || store.engine.is_some() || store.log.stage() != AofStage::On {
+        if now_ns < self.next_look_ns {
             return;
         }
         self.next_look_ns = now_ns + LOOK_NS;
-        let name = store.files.manifest().as_ref().and_then(|it| Some(it.increments().last()?.name.clone()));
-        let Some(path) = name.map(|name| AofLocation::of(store).path(&name)) else { return };
-        let earlier = self.missing.take().filter(|(missing, _)| *missing == path);
-        if !store.disk.length(&path).await.is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-            return;
-        }
+        let earlier = self.missing.take();
+        let Some(path) = missing_increment(store).await else { return };
+        let earlier = earlier.filter(|(missing, _)| *missing == path);
         // One miss proves nothing: a member that cuts its log back deletes increments itself.
         if let Some((_, is_logged)) = earlier {
             if !is_logged {
@@ -38,4 +35,14 @@ impl DeletionWatch {
         }
         self.missing = Some((path, earlier.is_some()));
     }
+}
+
+/// The path of the increment that is being written, if that is gone. A rewrite cannot bring back the files of a storage engine.
+pub(in crate::persistence) async fn missing_increment(store: &Store) -> Option<String> {
+    if store.engine.is_some() || store.log.stage() != AofStage::On {
+        return None;
+    }
+    let name = store.files.manifest().as_ref()?.increments().last()?.name.clone();
+    let path = AofLocation::of(store).path(&name);
+    store.disk.length(&path).await.is_err_and(|error| error.kind() == ErrorKind::NotFound).then_some(path)
 }

@@ -13,7 +13,7 @@
 //! | `flush` | the empty snapshot after FLUSHALL |
 
 pub(crate) mod cut;
-mod deletion;
+pub(super) mod deletion;
 mod flush;
 pub(crate) mod output;
 mod queue;
