@@ -192,11 +192,10 @@ impl ClusterSteps {
         let is_in_doubt = point == Some(AT_CHANGE_OF_OWNER) && self.cluster.state().map.as_ref().is_some_and(is_alone);
         match self.random.below(14) {
             0 | 13 => return self.look_for_waiter(planned).await,
-            8 | 9 if is_in_doubt => self.deafen(planned.source).await,
             1 => self.cancel(planned),
             2 | 3 => self.faults.crash(victim),
             4..7 => self.faults.isolate(victim),
-            7 => self.deafen(planned.source).await,
+            draw @ 7..10 if draw == 7 || is_in_doubt => self.deafen(planned.source).await,
             10 | 11 if !is_in_doubt => self.interrupt_export(planned).await,
             _ => self.faults.step().await,
         }

@@ -40,7 +40,7 @@ pub async fn judge(fleet: &Fleet) -> Option<()> {
     restart(fleet, primary).await
 }
 
-/// Waits until every node has served for a while, at the primary's offset.
+/// Waits until every node has served for a while, at the primary's offset. A writable replica's own TEMPORARY index never ends.
 async fn settle(fleet: &Fleet) -> Option<()> {
     let world = &fleet.world;
     let (mut statuses, mut calmed_in) = (Vec::new(), None);
@@ -65,7 +65,8 @@ async fn settle(fleet: &Fleet) -> Option<()> {
         });
         let is_stopping = statuses.iter().any(|status| status.is_stopping)
             || fleet.state().members.iter().any(MemberState::may_be_stopping);
-        let is_still = !is_stopping && !servers.iter().any(|server| has_passing_index(server));
+        let mut awaited = servers.iter().filter(|it| !world.options.swarm.may_diverge() || !it.status().is_replica);
+        let is_still = !is_stopping && !awaited.any(|server| has_passing_index(server));
         if statuses.len() == world.nodes.len() && is_level && is_still && world.crashes().len() == lives {
             return Some(());
         }
