@@ -48,6 +48,14 @@ WAITS = {
             "[regexp -all -line {flags=b .* cmd=blpop} [r client list]] == 2",
         ),
     ],
+    "unit/type/list": [
+        (
+            "Blocking command accounted only once in commandstats after timeout",
+            "assert_match {*calls=1",
+            # The unblocked client counts its command on its own core.
+            '[cmdrstat blpop r] ne ""',
+        ),
+    ],
     "unit/maxmemory": [
         (
             "proc test_slave_buffers",
