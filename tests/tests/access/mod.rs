@@ -5,6 +5,7 @@ mod bad_input;
 mod comparison;
 mod files;
 mod limits;
+mod proxies;
 mod revocation;
 mod secrets;
 mod user_files;
