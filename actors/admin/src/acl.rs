@@ -10,7 +10,7 @@ use simurgh_node::client::blocking::call_blocking;
 use simurgh_node::execution::revocation::recheck_user;
 use simurgh_node::replies::bulk_array;
 use simurgh_protocol::acl::DEFAULT_USER;
-use simurgh_protocol::command::{Categories, Command, CommandSpec, Lookup, ServerCommand, check_arity, top_level};
+use simurgh_protocol::command::{Categories, CommandSpec, Lookup, check_arity, top_level};
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -202,7 +202,7 @@ pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
             CommandError::Owned(format!("ERR Error loading ACLs, opening file '{}': {error}", path.display()))
         })
     };
-    call_blocking(client, Command::Server(ServerCommand::AclLoad), read, |client, text| {
+    call_blocking(client, read, |client, text| {
         let text = text?;
         change_users(client, &[], |settings| {
             let loaded = settings.load_users(&text);
@@ -221,9 +221,7 @@ pub fn save(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
             CommandError::Owned(format!("ERR There was an error trying to save the ACLs: {error}"))
         })
     };
-    call_blocking(client, Command::Server(ServerCommand::AclSave), write, |client, written| {
-        written.map(|()| client.reply.ok())
-    })
+    call_blocking(client, write, |client, written| written.map(|()| client.reply.ok()))
 }
 
 const HELP: &[&str] = &[

@@ -17,7 +17,6 @@ use simurgh_node::listening::{BindError, ListenAddresses};
 use simurgh_node::replies::text_field;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::replies::help as write_help;
-use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::config::{
     Config, ConfigChange, ConfigEffect, ConfigKey, ConfigValues, SetError, rewrite as rewritten,
 };
@@ -110,7 +109,7 @@ fn set_sockets(client: &mut Client, words: Vec<Vec<u8>>) -> Result<(), CommandEr
     let borrowed: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
     let change = before.settings.change(&borrowed, client.shared.address.remote.is_local()).map_err(refusal)?;
     let prepare = move || PreparedChange::of(change);
-    call_blocking(client, Command::Server(ServerCommand::ConfigSet), prepare, move |client, prepared| {
+    call_blocking(client, prepare, move |client, prepared| {
         let node = client.node.clone();
         let alone = node.configuration.changing.lock();
         if !Arc::ptr_eq(&before, &node.configuration.current()) {
@@ -315,9 +314,7 @@ pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
     };
     let node = client.node.clone();
     let write = move || rewrite_file(&node, Path::new(&path));
-    call_blocking(client, Command::Server(ServerCommand::ConfigRewrite), write, |client, written| {
-        written.map(|()| client.reply.ok())
-    })
+    call_blocking(client, write, |client, written| written.map(|()| client.reply.ok()))
 }
 
 fn rewrite_file(node: &Node, path: &Path) -> Result<(), CommandError> {

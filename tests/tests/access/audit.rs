@@ -33,6 +33,15 @@ fn sign_ins_refusals_and_dangerous_commands_are_recorded_in_order() {
 }
 
 #[test]
+fn a_command_that_fails_after_a_wait_is_recorded_as_failed() {
+    let mut site = Site::new("ours");
+    let mut client = site.start("--audit-file audit");
+    site.write("dump.rdb/in-the-way", "");
+    assert_has(&ask(&mut client, "SAVE"), "ERR");
+    wait_until("the failure", || site.read("audit").contains(r#""event":"failed","user":"default","command":"save""#));
+}
+
+#[test]
 fn writes_are_recorded_without_values_and_old_files_go() {
     let mut site = Site::new("ours");
     let mut client = site.start("--audit-file audit --audit-writes yes --audit-file-size 1 --audit-files-kept 2");

@@ -6,20 +6,15 @@ use super::late_reply::LateReply;
 use super::wait::GivenUp;
 use simurgh_kernel::blocking;
 use simurgh_protocol::CommandError;
-use simurgh_protocol::command::Command;
 
 /// Runs `call`, and then `finish` with its result. In a transaction both run at once, because EXEC has one reply.
 pub fn call_blocking<T: Send + 'static>(
     client: &mut Client,
-    command: Command,
     call: impl FnOnce() -> T + Send + 'static,
     finish: impl FnOnce(&mut Client, T) -> Result<(), CommandError> + Send + 'static,
 ) -> Result<(), CommandError> {
     if client.session.rules.is_nested {
         return finish(client, call());
     }
-    LateReply::start(client, GivenUp::WhenKilled, blocking::run(call), move |client, result| {
-        finish(client, result)
-            .inspect_err(|_| client.session.audit("failed", |line| line.text("command", command.spec().name)))
-    })
+    LateReply::start(client, GivenUp::WhenKilled, blocking::run(call), finish)
 }

@@ -87,7 +87,12 @@ impl LateReply {
         let mark = client.reply.len();
         if let Err(error) = conclusion(client) {
             client.node.stats.count_error(format!("-{error}").as_bytes());
-            late.command.into_iter().for_each(|command| client.node.stats.commands.failed(command));
+            if let Some(command) = late.command {
+                client.node.stats.commands.failed(command);
+                if client.node.audit.as_ref().is_some_and(|trail| trail.covers(command)) {
+                    client.session.audit("failed", |line| line.text("command", command.spec().name));
+                }
+            }
             error.reply(&mut client.reply);
         }
         if late.is_silent {
