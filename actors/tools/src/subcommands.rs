@@ -112,7 +112,10 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         name: "seed",
         summary: "Put a backup into a data folder, if that is empty",
         work: Work::Tool(seed::arguments, seed::run),
-        details: &["A folder with files is left alone, and the exit code is 0. So this can run before every start."],
+        details: &[
+            "A folder with files is left alone, and the exit code is 0. So this can run before every start.",
+            "Certificates, keys and configuration files do not count.",
+        ],
         example: "/backups/monday /var/lib/simurgh",
     },
     Subcommand {
@@ -150,7 +153,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
             "status prints the group's health. The exit code is 1 unless its state is ok.",
             "switchover makes another node the primary, and waits until that is done.",
             "restart restarts the nodes one by one, the primary last and after a switchover. It must reach every node.",
-            "It sends SHUTDOWN, so a supervisor must start the node again. Under the packaged systemd unit, use --command.",
+            "It sends SHUTDOWN, so a supervisor such as the packaged systemd unit must start the node again. Or use --command.",
             "remove takes NODE out of the group.",
             "recover is for a majority that is gone for good: the node at ADDRESS becomes the only member of a new group.",
             "Without --accept-loss it only prints what may be lost, and the exit code is 1.",
