@@ -14,11 +14,13 @@ use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::json::Author;
 use simurgh_store::shard::AllShards;
-use simurgh_store::stream::peers::Upstream;
+use simurgh_store::stream::peers::{Upstream, seconds_since};
 use simurgh_store::verdict::{Accepted, LossKind, ModuleSettings, Verdict};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// The least time between two full syncs for failed writes. An older replica may fail at the same command again and again.
+const REPAIR_PAUSE_SECONDS: u64 = 600;
 /// A user may lack the right to INFO, so a directive of ours tells the kind of server too.
 const QUESTIONS: &[u8] = b"INFO server\r\nHELLO 2\r\nCONFIG GET ts-* bf-* cf-* skip-missing-types\r\n";
 
@@ -79,7 +81,27 @@ impl ForeignPrimary<'_> {
             // The refusal stands unless the answer says that the primary is ours.
             let _ = self.probe().await;
         }
-        if self.is_ours() == Some(true) { Ok(()) } else { Err(refusal.into()) }
+        if self.is_ours() != Some(true) {
+            return Err(refusal.into());
+        }
+        self.with_upstream(|upstream| (upstream.needs_repair, upstream.dropped) = (true, Verdict::default()));
+        Ok(())
+    }
+
+    /// Ends the link for a full sync, if a write of a primary of ours has failed here and the last such sync is long enough ago.
+    pub async fn repair_if_due(self) -> Result<(), LinkError> {
+        let store = &self.node.store;
+        let is_due = |upstream: &Upstream| {
+            upstream.needs_repair && upstream.repaired_ns.is_none_or(|at| seconds_since(at) >= REPAIR_PAUSE_SECONDS)
+        };
+        if !store.replication.peers().upstream.as_ref().is_some_and(is_due) {
+            return Ok(());
+        }
+        let _held = store.shards.suspend().await;
+        check_epoch(self.node, self.epoch)?;
+        store.stream.forget_history();
+        self.with_upstream(|upstream| upstream.repaired_ns = Some(time::monotonic_ns()));
+        Err(LinkError::Refused("one of its commands has failed here, so a full sync follows".to_owned()))
     }
 
     /// RediSearch drops its indexes with the keys of any database, and this server only with those of database 0. Our log could not

@@ -9,6 +9,7 @@
 //! | `link_pace` | how that connection slows writers down |
 //! | `send_snapshot` | a full sync on that connection |
 //! | `version_probe` | which snapshots a Redis replica reads |
+//! | `foreign_replica` | the end of a link before a write that Redis or Valkey would drop |
 //! | `file_backlog` | older bytes of the stream, from the append-only file |
 //! | `following` | the task that connects a replica to its primary, again and again |
 //! | `primary_link` | one such connection |
@@ -34,6 +35,7 @@ mod engine_batch;
 mod file_backlog;
 mod following;
 mod foreign_primary;
+mod foreign_replica;
 mod lag_probe;
 mod link_pace;
 mod member_feed;

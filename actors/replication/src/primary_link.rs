@@ -3,6 +3,7 @@
 use super::LinkError;
 use super::apply::StreamApplier;
 use super::cut_back::{CutBack, ask_for_fork};
+use super::foreign_primary::ForeignPrimary;
 use super::outgoing::{connect_within, password_of, timeout_of, user_of};
 use super::parse_ahead::{BatchLookups, ParseAhead};
 use super::undo::{TailUndo, UndoAttempts};
@@ -316,6 +317,8 @@ impl<'a> PrimaryLink<'a> {
         let mut splitter = CommandSplitter::default();
         loop {
             let applied = self.apply_input(&mut splitter, &mut applier).await?;
+            // Before the acknowledgement, so that WAIT does not count a write that has failed.
+            ForeignPrimary { node: self.node, epoch: self.epoch }.repair_if_due().await?;
             // The link counts as up once no restart would bring back the data from before the sync.
             self.awaits_save = self.awaits_save && self.node.store.has_save_ahead();
             let awaits_base = self.node.store.awaits_base();

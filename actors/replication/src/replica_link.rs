@@ -5,6 +5,7 @@
 
 use super::LinkError;
 use super::file_backlog::{FileBacklog, WINDOW_BYTES};
+use super::foreign_replica::StreamWatch;
 use super::link_pace::LinkPace;
 use super::member_feed::MemberFeed;
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
@@ -50,6 +51,8 @@ pub(super) struct ReplicaLink<'a> {
     pub snapshot: Option<Arc<SnapshotPlan>>,
     pub has_acknowledged: bool,
     pub feed: MemberFeed,
+    /// For Redis or Valkey, until it is known to have the newest commands.
+    pub watch: Option<StreamWatch>,
     /// Takes the place of the subscription while the replica is further behind than memory reaches.
     files: Option<FileBacklog<'a>>,
     pub is_streaming: bool,
@@ -74,6 +77,7 @@ pub(super) async fn serve_replica(
     let mut link = ReplicaLink {
         node,
         client,
+        watch: profile.is_foreign_server().then(StreamWatch::default),
         profile,
         request,
         subscription: None,
@@ -115,6 +119,7 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
         is_member: profile.member.is_some(),
         is_foreign: profile.is_foreign_server(),
         ignores_marks: profile.ignores_marks(),
+        needs_full_sync: false,
         applied: 0,
         synced: None,
         heard_ns: time::monotonic_ns(),
@@ -142,6 +147,7 @@ impl ReplicaLink<'_> {
             planted!(NoFullSync if self.request != SyncRequest::Full, return Err(LinkError::Closed));
             self.node.stats.sync_full.add(1);
             self.send_snapshot().await?;
+            self.node.store.replication.hear_replica(self.client.id, |replica| replica.needs_full_sync = false);
             tracing::info!("Synchronization with replica {address} succeeded");
         }
         if self.profile.snapshot_only { Ok(()) } else { self.send_stream().await }
@@ -150,7 +156,10 @@ impl ReplicaLink<'_> {
     /// Grants a partial resync if that is possible, and the replica has the stream up to `readable_from`.
     async fn try_continue(&mut self, readable_from: u64) -> Result<bool, LinkError> {
         let SyncRequest::Continue(history) = self.request else { return Ok(false) };
-        let misreads = self.profile.ignores_marks() && self.node.store.replication.has_marked_writes();
+        let replication = &self.node.store.replication;
+        let misreads = (self.profile.ignores_marks() && replication.has_marked_writes())
+            || self.lacks_plugins()
+            || replication.peers().replicas.get(&self.client.id).is_some_and(|replica| replica.needs_full_sync);
         let history = history.filter(|&(_, offset)| offset >= readable_from && !misreads);
         let found = if let Some((id, offset)) = history { self.find_backlog(&id, offset).await? } else { None };
         let Some((id, first_bytes)) = found else {
@@ -236,6 +245,7 @@ impl ReplicaLink<'_> {
         let store = &self.node.store;
         self.wait(store.log.until_promised(self.client.core(), self.promise(), store.stream.head().file_position))
             .await?;
+        self.check_applicable(bytes).await?;
         // A member's link keeps the buffer of its largest frame.
         for piece in bytes.chunks(WINDOW_BYTES) {
             self.write_stream(piece).await?;
@@ -267,6 +277,7 @@ impl ReplicaLink<'_> {
             let subscription = self.subscription.as_ref().filter(|_| self.throttles());
             self.pace.tell(subscription.and_then(|subscription| subscription.offset().ok()));
             self.wait(node.store.log.until_promised(self.client.core(), self.promise(), position)).await?;
+            self.check_applicable(&bytes).await?;
             self.write(&bytes).await?;
             // Lets this core's clients run, so that one write carries all their changes.
             core::yield_now().await;

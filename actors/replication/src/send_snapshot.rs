@@ -64,7 +64,7 @@ impl<'a> ReplicaLink<'a> {
 
     /// Refuses Redis and Valkey while a plug-in is loaded. They would drop their data in vain.
     async fn refuse_for_plugins(&mut self) -> Result<(), LinkError> {
-        if !self.profile.is_foreign_server() || self.node.scripting.plugins_version() == 0 {
+        if !self.lacks_plugins() {
             return Ok(());
         }
         let why = "a plug-in is loaded, which only Simurgh can read. Delete its keys and its library";
@@ -76,11 +76,8 @@ impl<'a> ReplicaLink<'a> {
         if !self.profile.is_foreign_server() {
             return Ok(());
         }
-        let (node, client, port) = (self.node, self.client, self.profile.port);
-        let Some(key) = node.store.shards.suspend().await.survey().newest_stream else { return Ok(()) };
-        let answer = self.keep_alive(knows_command(node, &client.address.remote, port, "XNACK")).await?;
-        // A Redis 8 that cannot be asked may be new enough.
-        if answer.unwrap_or(self.profile.field_expiry() == FieldExpirySupport::Redis) {
+        let Some(key) = self.node.store.shards.suspend().await.survey().newest_stream else { return Ok(()) };
+        if self.keep_alive(self.reads_newest_streams()).await? {
             self.profile.confirm_version_12();
             return Ok(());
         }
@@ -89,6 +86,13 @@ impl<'a> ReplicaLink<'a> {
              to read. Use Redis 8.8 or later, or delete the stream"
         );
         self.refuse(why).await
+    }
+
+    /// Asks the replica whether it is Redis 8.8 or later. A Redis 8 that cannot be asked may be new enough.
+    pub(super) fn reads_newest_streams(&self) -> impl Future<Output = bool> + use<'a> {
+        let (node, client, port) = (self.node, self.client, self.profile.port);
+        let is_redis_8 = self.profile.field_expiry() == FieldExpirySupport::Redis;
+        async move { knows_command(node, &client.address.remote, port, "XNACK").await.unwrap_or(is_redis_8) }
     }
 
     async fn refuse<T>(&mut self, why: String) -> Result<T, LinkError> {

@@ -174,3 +174,19 @@ fn a_waiting_command_outlasts_a_failover_that_the_replica_refuses() {
     wait_for_info(&mut primary.client, "blocked_clients", "1");
     assert_eq!([primary.ask("FAILOVER"), primary.ask("RPUSH list a"), read(&mut waiter)], ["OK", "1", "list a"]);
 }
+
+#[test]
+fn a_failed_write_of_our_primary_is_followed_by_one_full_sync() {
+    let mut primary = Peer::ours("");
+    let mut replica = primary.replica("");
+    primary.ask("DEBUG REPLICATE nosuch");
+    primary.wait_for("sync_full", "2");
+    replica.catch_up(&mut primary);
+    assert_eq!(replica.info("replica_dropped_writes"), "0");
+
+    // The next one must wait.
+    primary.ask("DEBUG REPLICATE nosuch");
+    primary.ask("SET later 1");
+    replica.assert_copy_of(&mut primary);
+    assert_eq!([replica.info("replica_dropped_writes"), primary.info("sync_full")], ["1", "2"]);
+}

@@ -154,3 +154,22 @@ fn a_duplicate_adds_nothing_to_a_redis_replica_that_has_forgotten_the_message() 
     replica.catch_up(&mut primary);
     assert_eq!(replica.ask("XLEN x"), "1");
 }
+
+#[test]
+#[ignore = "needs the oracles"]
+fn an_older_replica_loses_its_link_and_no_entry() {
+    for (program, write) in [("redis-8.2", "XADD x IDMP p i * f v"), ("valkey-9.1", "XCFGSET x IDMP-MAXSIZE 5")] {
+        let (mut primary, mut replica) = (Peer::ours(""), Peer::of(program, ""));
+        replica.follow(primary.port());
+        run(&mut primary, "XADD x 1 f v");
+        replica.catch_up(&mut primary);
+        run(&mut primary, "SET XNACK XIDMPRECORD");
+        assert_eq!(primary.ask("WAIT 1 0"), "1");
+        run(&mut primary, write);
+        assert_eq!(primary.ask("WAIT 1 300"), "0");
+        wait_until("the error names the key", || replica.server.has_logged("the stream 'x' in database 0"));
+        run(&mut primary, "DEL x");
+        replica.catch_up(&mut primary);
+        assert_eq!([replica.ask("DBSIZE"), replica.info("unexpected_error_replies")], ["1", "0"]);
+    }
+}

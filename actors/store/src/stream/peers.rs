@@ -71,6 +71,8 @@ pub struct AttachedReplica {
     pub is_foreign: bool,
     /// It runs another server's writes by our rules.
     pub ignores_marks: bool,
+    /// Its link has ended before a command that it lacks, so it cannot continue from there.
+    pub needs_full_sync: bool,
     /// The offset that it has applied.
     pub applied: u64,
     /// The offset that its append-only file has synced.
@@ -111,6 +113,10 @@ pub struct Upstream {
     pub is_ours: Option<bool>,
     /// The primary's writes that have failed here, until they are accepted.
     pub dropped: Verdict,
+    /// A write of a primary of ours has failed here, and no full sync has followed yet.
+    pub needs_repair: bool,
+    /// When the last full sync for that reason was asked for.
+    pub repaired_ns: Option<u64>,
     /// Why this node takes no more of the primary's data. Empty if it does.
     pub refusal: String,
 }
@@ -177,7 +183,7 @@ impl ReplicationPeers {
 
     /// The lowest offset from which a replica may want to continue. An absent one is awaited for `seconds_max`.
     pub fn slowest_offset(&self, seconds_max: u64) -> Option<u64> {
-        let awaited = self.absent.iter().filter(|replica| seconds_since(replica.heard_ns) < seconds_max);
+        let awaited = self.absent.iter().filter(|it| !it.needs_full_sync && seconds_since(it.heard_ns) < seconds_max);
         let attached = self.replicas.values().filter(|it| it.acknowledges || it.stage != ReplicaStage::Online);
         awaited.chain(attached).map(|replica| replica.applied).min()
     }
@@ -267,8 +273,9 @@ impl Replication {
         self.peers.lock()
     }
 
-    pub fn attach_replica(&self, client: u64, replica: AttachedReplica) {
+    pub fn attach_replica(&self, client: u64, mut replica: AttachedReplica) {
         let mut peers = self.peers.lock();
+        replica.needs_full_sync = peers.absent.iter().any(|it| it.needs_full_sync && it.address == replica.address);
         peers.absent.retain(|absent| absent.address != replica.address);
         peers.replicas.insert(client, replica);
     }
@@ -285,7 +292,8 @@ impl Replication {
     pub fn detach_replica(&self, client: u64) {
         let peers = &mut *self.peers.lock();
         peers.alone_since_ns = time::monotonic_ns();
-        let left = peers.replicas.remove(&client).filter(|replica| !replica.is_member && replica.applied > 0);
+        let is_remembered = |it: &AttachedReplica| !it.is_member && (it.applied > 0 || it.needs_full_sync);
+        let left = peers.replicas.remove(&client).filter(is_remembered);
         // A replica that has connected again may still have had its old link.
         if let Some(left) = left.filter(|left| peers.replicas.values().all(|other| other.address != left.address)) {
             peers.absent.drain(..peers.absent.len().saturating_sub(ABSENT_MAX - 1));
@@ -338,12 +346,19 @@ impl Replication {
     pub fn forget_data(&self, epoch: u64, is_flush: bool) {
         self.is_flushed.store(is_flush, Ordering::Release);
         self.note_current(epoch, None);
+        self.update_upstream(epoch, |upstream| upstream.needs_repair = false);
         self.local_expiries.lock().clear();
     }
 
     /// When the keys expire that clients have written on this replica.
     pub fn local_expiries(&self) -> impl Deref<Target = BTreeMap<LocalKey, i64>> {
         self.local_expiries.lock()
+    }
+
+    /// Takes those times over from the node that this one replaces.
+    pub fn take_local_expiries(&self, former: &Self) {
+        let expiries = std::mem::take(&mut *former.local_expiries.lock());
+        *self.local_expiries.lock() = expiries;
     }
 
     /// `None` if the key is gone, or no longer expires.
@@ -418,6 +433,8 @@ impl Replication {
             stage: UpstreamStage::Down,
             is_ours: None,
             dropped: Verdict::default(),
+            needs_repair: false,
+            repaired_ns: None,
             refusal: String::new(),
             heard_ns: now_ns,
             fed_ns: now_ns,
