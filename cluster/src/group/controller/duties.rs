@@ -78,8 +78,8 @@ impl Duties {
             let is_primary = group.reign.as_ref().is_none_or(|reign| reign.primary == local.id());
             let is_chosen = group.election.is_some_and(|election| election.preferred == Some(local.id()));
             let would_take_over = group.election.is_some() && !is_primary;
-            self.is_caretaker =
-                local.is_barred() && !is_chosen && (would_take_over || (is_primary && self.is_caretaker));
+            let is_unwanted = local.is_barred() || local.data.priority == 0;
+            self.is_caretaker = is_unwanted && !is_chosen && (would_take_over || (is_primary && self.is_caretaker));
         }
         let assignment = Assignment { group: local.membership.group(), node: local.id(), duty: self.duty(local) };
         if self.assignment.as_ref() != Some(&assignment) {

@@ -122,7 +122,9 @@ fn choose_heir(local: &LocalNode, fitness: &Fitness, view: &GroupView, hindrance
             NodeHealth::Down => false,
         };
         let can_take_over = local.peers.heard.get(&node.id).is_some_and(|peer| peer.beacon.can_take_over());
-        node.role == NodeRole::Member && is_near && can_take_over && !(awaits_retry && is_unsteady(node))
+        // A primary that could go on gives way only to a node that is meant to lead.
+        let is_wanted = hindrance.is_some() || node.priority != 0;
+        node.role == NodeRole::Member && is_near && can_take_over && is_wanted && !(awaits_retry && is_unsteady(node))
     };
     let rank = |node: &&NodeView| (is_unsteady(node), preference(node, view.leader));
     view.nodes.iter().filter(is_fit).min_by_key(rank).map(|node| node.id)

@@ -212,3 +212,24 @@ fn a_node_gives_up_for_a_slow_save_only_if_the_others_can_go_on() {
     group.run(2000);
     assert_eq!(patience_ms(&group), 20_000);
 }
+
+#[test]
+fn a_member_with_priority_zero_hands_over_unless_it_was_chosen_or_has_no_better_heir() {
+    for other_priority in [100, 0] {
+        let mut group = TestGroup::formed(3);
+        let former = group.primary().unwrap();
+        let [unwanted, other] = [1, 2].map(|step| (former + step) % 3);
+        group.nodes[unwanted].data.priority = 0;
+        group.nodes[other].data.priority = other_priority;
+        group.kill(former);
+        group.nodes[unwanted].data.synced.as_mut().unwrap().end.offset += 1;
+        group.until("the longer log wins", |it| it.leads(unwanted));
+        group.run(5000);
+        assert!(group.leads(if other_priority == 0 { unwanted } else { other }));
+        if other_priority != 0 {
+            assert_eq!(group.order(unwanted, Order::TakeOver(None)), Ok(()));
+            group.run(5000);
+            assert!(group.leads(unwanted));
+        }
+    }
+}
