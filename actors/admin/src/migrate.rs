@@ -10,11 +10,12 @@ use simurgh_protocol::command::{migrate_keys, migrate_options};
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::encode_command;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, ShardSet};
 use simurgh_replication::Migration;
 use simurgh_storage::rdb::dump::dump;
 use simurgh_storage::{Class, Context, Shards};
 use simurgh_store::stream::idle_sockets::MigrationTarget;
+use simurgh_store::stream::log::Promise;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
@@ -64,6 +65,13 @@ pub fn migrate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) ->
         client.reply.simple("NOKEY");
         return Ok(());
     }
+    if client.session.promise() == Some(Promise::Quorum) {
+        if !client.effects.is_in_transaction() {
+            client.commit_so_far(shards);
+        }
+        let held = shards.held() - ShardSet::GATE;
+        migration.quorum_position = held.iter().map(|index| shards.shard(index).log_position).max();
+    }
     note_wait(shards.held());
     let (confirmed, result) = fiber::wait_for(migration.run(client.node.clone(), client.shared.clone()))
         .ok_or(CommandError::Text("ERR there is no memory to wait for the target"))?;
@@ -94,7 +102,8 @@ fn prepare(client: &Client, args: &Args<'_>, credentials: Range<usize>) -> Resul
         encode_command(&mut greeting, words.into_iter());
     }
     encode_command(&mut greeting, [b"SELECT", args.at(4)].into_iter());
-    Ok(Migration { target, timeout: Duration::from_millis(timeout_ms), greeting, restores: Vec::new(), keys: 0 })
+    let timeout = Duration::from_millis(timeout_ms);
+    Ok(Migration { target, timeout, greeting, restores: Vec::new(), keys: 0, quorum_position: None })
 }
 
 /// Runs a step whose records belong together. The request itself is never recorded.

@@ -13,6 +13,7 @@ use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_store::news::Topic;
 use simurgh_store::stream::idle_sockets::MigrationTarget;
+use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +24,8 @@ pub enum MigrationError {
     Link { is_sent: bool, is_timeout: bool },
     #[error("ERR Target instance replied with error: {0}")]
     Refused(String),
+    #[error("IOERR timeout waiting for the group's quorum to store the keys")]
+    Uncommitted,
 }
 
 /// The requests of one MIGRATE.
@@ -34,6 +37,8 @@ pub struct Migration {
     /// One RESTORE for each key.
     pub restores: Vec<u8>,
     pub keys: usize,
+    /// The position of the log that a quorum must have before a key leaves, so that the target gets no write that is later lost.
+    pub quorum_position: Option<u64>,
 }
 
 impl Migration {
@@ -42,11 +47,17 @@ impl Migration {
         let stopped = node.store.news.until(Topic::State, || node.store.shutdown.is_asked());
         let cancelled = unless(stopped, client.until_killed());
         let mut confirmed = Vec::new();
-        let result = unless(cancelled, self.transfer(&node, &mut confirmed)).await;
+        let result = unless(cancelled, self.transfer(&node, client.core(), &mut confirmed)).await;
         (confirmed, result.unwrap_or(Err(MigrationError::Link { is_sent: true, is_timeout: true })))
     }
 
-    async fn transfer(&self, node: &Node, confirmed: &mut Vec<usize>) -> Result<(), MigrationError> {
+    async fn transfer(&self, node: &Node, core: usize, confirmed: &mut Vec<usize>) -> Result<(), MigrationError> {
+        let store = &node.store;
+        if let Some(position) = self.quorum_position {
+            store.commitment.want_committed(&store.log, core, position);
+            let committed = store.log.until_promised(core, Some(Promise::Quorum), position);
+            time::timeout(self.timeout, committed).await.map_err(|_| MigrationError::Uncommitted)?;
+        }
         let mut socket = self.open(node).await?;
         let (mut exchange, mut result) = (PeerExchange::new(&mut socket, &self.restores, self.timeout), Ok(()));
         for key in 0..self.keys {

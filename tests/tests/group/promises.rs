@@ -1,7 +1,7 @@
 //! What a reply means in a group.
 
 use super::nodes::{primary_of, three, wait_until_whole};
-use simurgh_tests::kit::{ask, assert_has, connect, is_silent, read, send, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect, is_silent, read, send, start, wait_until};
 
 #[test]
 fn replies_wait_for_a_majority_unless_a_client_chooses_less() {
@@ -95,4 +95,21 @@ fn a_client_that_leaves_while_its_reply_waits_is_closed() {
     assert!(is_silent(&mut client));
     drop(client);
     wait_until("the connection is gone", || !a.ask("CLIENT LIST").contains("name=leaves"));
+}
+
+#[test]
+fn migrate_copies_only_what_a_majority_has() {
+    let ([a, b, c], target) = (three("--group-timeout-ms 20000"), start(&[]));
+    let migrate = |timeout_ms| format!("MIGRATE 127.0.0.1 {} k 0 {timeout_ms} COPY", target.address.port());
+    [&b, &c].iter().for_each(|member| member.signal("-STOP"));
+    let mut client = connect(&a.server);
+    for request in ["SET k 1", &migrate(100), &migrate(60_000)] {
+        send(&mut client, request);
+    }
+    wait_until("the first MIGRATE has ended", || a.ask("INFO commandstats").contains("cmdstat_migrate"));
+    assert_eq!(ask(&mut connect(&target), "GET k"), "Nil");
+    [&b, &c].iter().for_each(|member| member.signal("-CONT"));
+    assert_eq!(read(&mut client), "OK");
+    assert_has(&read(&mut client), "IOERR timeout waiting for the group's quorum");
+    assert_eq!([read(&mut client), ask(&mut connect(&target), "GET k")], ["OK", "1"]);
 }
