@@ -80,6 +80,11 @@ async fn follow(
     out: &mut dyn Write,
 ) -> Result<bool> {
     let (source, target) = (pair.source.url.address.clone(), pair.target.url.address.clone());
+    if let Some(sentinel) = &sentinel
+        && SentinelSwitch::is_begun(&mut pair).await?
+    {
+        return SentinelSwitch::finish(pair, sentinel.clone(), out).await.map(|()| true);
+    }
     pair.attach(accepted).await?;
     writeln!(out, "{target} is a replica of {source}, with all databases. It stays one if you stop this command.")?;
     // The second round covers the writes during the full sync and the builds.

@@ -4,7 +4,7 @@ use super::group::{Peer, rounds};
 use super::sentinel::start_sentinel;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
-    ask, assert_has, connect, failing_tool, info, tool, wait_for_info, wait_for_reply, wait_until,
+    ask, assert_has, connect, failing_tool, info, text, tool, wait_for_info, wait_for_reply, wait_until,
 };
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::free_address;
@@ -110,4 +110,25 @@ fn sentinels_are_noticed_and_a_refused_switch_leaves_all_as_it_was() {
     assert_has(&failing_tool(&switch), "the source takes writes again: NOPERM");
     assert_eq!(old.ask("SET key value"), "OK");
     assert_eq!(new.ask("CONFIG GET replica-priority"), "replica-priority 100");
+}
+
+#[test]
+#[ignore = "needs the oracles"]
+fn a_second_run_finishes_a_switch_that_has_stopped_during_the_failover() {
+    let mut old = Peer::of("redis-8.2", "");
+    let mut new = old.replica("--replica-switchover-timeout-ms 0");
+    assert_eq!(old.ask("SET key value"), "OK");
+    new.catch_up(&mut old);
+    let (_process, mut sentinel) = start_sentinel("redis-8.8", &old);
+    assert_eq!(ask(&mut sentinel, PATIENT), "OK");
+    wait_until("Sentinel knows the target", || ask(&mut sentinel, "SENTINEL REPLICAS main").contains("link-status ok"));
+    assert_eq!(old.ask("CLIENT PAUSE 86400000 WRITE"), "OK");
+    wait_for_reply(&mut sentinel, "SENTINEL FAILOVER main", "OK");
+    wait_until("the promotion", || connect(&new.server).ask(&["SET", "later", "1"]).is_ok_and(|it| text(&it) == "OK"));
+
+    let (source, target) = (old.server.address.to_string(), new.server.address.to_string());
+    assert_has(&tool(&["follow", &source, &target, "--switch-by", &address_of(&mut sentinel)]), "Switched in");
+    let mut client = connect(&old.server);
+    wait_for_reply(&mut client, "GET later", "1");
+    assert_has(&ask(&mut client, "SET key other"), "READONLY");
 }

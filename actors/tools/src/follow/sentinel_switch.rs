@@ -10,6 +10,7 @@ use crate::url::ServerUrl;
 use crate::waiting::{retry, time_since};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_kernel::net::tls::TlsClient;
+use simurgh_kernel::signal::Signals;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
@@ -26,9 +27,9 @@ const ROLE_TIMEOUT: Duration = Duration::from_secs(20);
 const FIRST_PAUSE_MS: &str = "10000";
 /// From then on, a write at the source could be lost. This is a day.
 const FINAL_PAUSE_MS: &str = "86400000";
-const IN_DOUBT: &str = "the failover was ordered and has not ended, so the source holds its writes for a day. Ask the \
-                        Sentinels for the primary. If that is another server, send the source REPLICAOF with its address. \
-                        Then send the source CLIENT UNPAUSE";
+const IN_DOUBT: &str = "the failover was ordered and has not ended, so the source holds its writes for a day. Run this \
+                        command again. If the Sentinels have promoted a third server, send the source REPLICAOF with its \
+                        address instead, and then CLIENT UNPAUSE";
 
 pub struct SentinelSwitch {
     pair: ServerPair,
@@ -41,7 +42,7 @@ impl SentinelSwitch {
     /// Switches, and returns the name under which the Sentinels watch the primary.
     pub async fn run(mut pair: ServerPair, sentinel: ServerUrl, out: &mut dyn Write) -> Result<String> {
         let original = pair.source.info().await?;
-        let sentinels = Sentinels::connect(sentinel, original.text("run_id"), pair.tls.as_ref()).await?;
+        let sentinels = Sentinels::connect(sentinel, ("source", original.text("run_id")), pair.tls.as_ref()).await?;
         let mut switch = Self { pair, sentinels, changed_settings: Vec::new() };
         let outcome = switch.switch(out).await;
         for (name, value) in &switch.changed_settings {
@@ -52,9 +53,31 @@ impl SentinelSwitch {
         outcome.map(|()| switch.sentinels.service)
     }
 
+    /// Whether the target has been promoted from the source's stream, as by a switch that has stopped halfway.
+    pub async fn is_begun(pair: &mut ServerPair) -> Result<bool> {
+        let original = pair.source.info().await?;
+        let copy = pair.target.info().await?;
+        let is_demoted = original.text("role") == "slave";
+        let shared_id = copy.text(if is_demoted { "master_replid" } else { "master_replid2" });
+        Ok(copy.text("role") == "master" && !shared_id.is_empty() && shared_id == original.text("master_replid"))
+    }
+
+    /// Ends such a switch, if the Sentinels take the target for the primary. They would demote the source too.
+    pub async fn finish(mut pair: ServerPair, sentinel: ServerUrl, out: &mut dyn Write) -> Result<()> {
+        let copy = pair.target.info().await?;
+        let id = copy.text("run_id");
+        writeln!(out, "The target has been promoted. Waiting until the Sentinels name it.")?;
+        let connect = async || Sentinels::connect(sentinel.clone(), ("target", id), pair.tls.as_ref()).await;
+        let mut sentinels = retry(SENTINELS_TIMEOUT, POLL, connect).await?;
+        let address = sentinels.primary_address().await?;
+        Self { pair, sentinels, changed_settings: Vec::new() }.complete(&address, time::monotonic_ns(), out).await
+    }
+
     async fn switch(&mut self, out: &mut dyn Write) -> Result<()> {
         writeln!(out, "Waiting until all Sentinels prefer the target.")?;
         let address = self.prepare().await.context("nothing was switched")?;
+        // Ctrl-C must not leave the source paused. Each of the remaining steps has a time-out.
+        let _ignored = Signals::catch()?;
         let start_ns = time::monotonic_ns();
         let refusal = match self.hold_writes().await {
             Ok(()) => self.sentinels.order_failover().await.context(IN_DOUBT)?,
@@ -65,8 +88,13 @@ impl SentinelSwitch {
             resumed.with_context(|| format!("nothing was switched ({refusal}), and the source may be paused"))?;
             bail!("nothing was switched, and the source takes writes again: {refusal}");
         }
-        self.swap_roles(&address).await.context(IN_DOUBT)?;
-        self.move_clients(&address).await.context("the target is the primary, but clients may not know it")?;
+        self.complete(&address, start_ns, out).await
+    }
+
+    /// The steps after the order for the failover.
+    async fn complete(&mut self, address: &HostPort, start_ns: u64, out: &mut dyn Write) -> Result<()> {
+        self.swap_roles(address).await.context(IN_DOUBT)?;
+        self.move_clients(address).await.context("the target is the primary, but clients may not know it")?;
         let milliseconds = time_since(start_ns).as_millis();
         let target = &self.pair.target.url.address;
         writeln!(out, "Switched in {milliseconds} ms: all Sentinels name {target}, and the source is its replica.")?;

@@ -56,15 +56,16 @@ pub struct Sentinels {
 }
 
 impl Sentinels {
-    /// Servers are known by their run ids, because the Sentinels may use other addresses than this tool.
-    pub async fn connect(url: ServerUrl, source_id: &str, tls: Option<&TlsClient>) -> Result<Self> {
+    /// Servers are known by their run ids, because the Sentinels may use other addresses than this tool. `which` names the
+    /// primary in errors.
+    pub async fn connect(url: ServerUrl, (which, run_id): (&str, &str), tls: Option<&TlsClient>) -> Result<Self> {
         let mut first = RemoteServer::connect(url, tls).await?;
         let mut primaries = list(&mut first, &["SENTINEL", "MASTERS"]).await?;
-        primaries.retain(|primary| text_in(primary, "runid") == source_id);
+        primaries.retain(|primary| text_in(primary, "runid") == run_id);
         let service = match primaries.as_slice() {
-            [] => bail!("{} does not watch the source as a primary", first.url.address),
+            [] => bail!("{} does not watch the {which} as a primary", first.url.address),
             [primary] => text_in(primary, "name"),
-            _ => bail!("{} watches the source under several names. Remove all but one", first.url.address),
+            _ => bail!("{} watches the {which} under several names. Remove all but one", first.url.address),
         };
         let others = list(&mut first, &["SENTINEL", "SENTINELS", &service]).await?;
         let mut servers = vec![first];
@@ -74,6 +75,11 @@ impl Sentinels {
             servers.push(RemoteServer::connect(url, tls).await.context(advice)?);
         }
         Ok(Self { service, servers })
+    }
+
+    /// The primary's address, as the first Sentinel knows it.
+    pub async fn primary_address(&mut self) -> Result<HostPort> {
+        address_of(&self.servers[0].ask(&["SENTINEL", "MASTER", &self.service]).await?)
     }
 
     /// Fails if a failover could choose another replica although the target has the best priority.
