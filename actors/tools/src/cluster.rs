@@ -67,6 +67,7 @@ pub fn arguments() -> Vec<Arg> {
         option("slots", "RANGES", "With restore: only these slots, as in 0-99,105. Keys that exist stay"),
         option("group", "NODE", "With restore: only the slots of this node's group. Keys that exist stay")
             .conflicts_with("slots"),
+        switch("skip-room-check", "With restore: go on although the estimate says that a group has no room"),
     ];
     [own, shared_arguments()].concat()
 }
@@ -93,7 +94,9 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
             "finish-upgrade" => finish_upgrade(access, out).await?,
             "backup" => return backup::back_up(access, &folder, out).await,
             "restore" => {
-                restore::restore(access, &folder, selection(matches)?, crate::moving::accepted(matches), out).await?
+                let accepted = crate::moving::accepted(matches);
+                let skips_room_check = matches.get_flag("skip-room-check");
+                restore::restore(access, &folder, selection(matches)?, accepted, skips_room_check, out).await?
             }
             other => bail!("'{other}' is no action. See `simurgh help cluster`"),
         }
@@ -109,6 +112,7 @@ fn check_options(matches: &ArgMatches, action: &str) -> Result<()> {
         ("--command", "restart"),
         ("--slots", "restore"),
         ("--group", "restore"),
+        ("--skip-room-check", "restore"),
     ];
     check_owners(matches, "cluster", &owners)?;
     ensure!(

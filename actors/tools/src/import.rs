@@ -117,9 +117,8 @@ impl ImportRules {
         }
     }
 
-    /// A restore has no option to overrule the estimate of room, so only a real shortage stops it.
-    pub fn of_restore(purpose: Purpose, accepted: Accepted) -> Self {
-        Self { purpose, accepted, skips_room_check: true, ..Self::default() }
+    pub fn of_restore(purpose: Purpose, accepted: Accepted, skips_room_check: bool) -> Self {
+        Self { purpose, accepted, skips_room_check, ..Self::default() }
     }
 }
 

@@ -128,3 +128,17 @@ fn libraries_that_clash_stop_a_restore_until_their_loss_is_accepted() {
     assert_has(&output, "the library app_2 is left out");
     assert_has(&output, "20 keys and 2 libraries");
 }
+
+#[test]
+fn a_restore_that_does_not_fit_writes_nothing() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let folder = cluster.path("backup");
+    cluster.router().fill(&keys_below(16384, 400), 40_000);
+    tool(&["cluster", "backup", &cluster.address(1), &folder]);
+    cluster.ask_all("FLUSHALL");
+    cluster.ask(2, "CONFIG SET maxmemory 4mb");
+    let words = ["cluster", "restore", &folder, &cluster.address(1), "--skip-room-check"];
+    assert_has(&failing_tool(&words[..4]), &format!("{} has no room", cluster.address(2)));
+    assert_eq!(cluster.ask_all("DBSIZE"), ["0", "0"]);
+    assert_has(&failing_tool(&words), "may hold a part of the backup");
+}

@@ -56,6 +56,7 @@ pub async fn restore(
     folder: &Path,
     selection: Selection<'_>,
     accepted: Accepted,
+    skips_room_check: bool,
     out: &mut dyn Write,
 ) -> Result<()> {
     let mut manifest = BackupManifest::read(folder)?;
@@ -68,7 +69,7 @@ pub async fn restore(
     let mut progress = Progress::new(out);
     progress.say(&format!("Checking {}.", counted(manifest.0.len(), "snapshot")));
     let source = Source::of_cluster(folder, &manifest).context(REFUSED)?;
-    let import = Import { rules: &ImportRules::of_restore(purpose, accepted), access, source };
+    let import = Import { rules: &ImportRules::of_restore(purpose, accepted, skips_room_check), access, source };
     let plan = import.plan(&mut progress).await.context(REFUSED)?;
     // Reading may have taken long.
     let survey = Survey::take_when_settled(access).await.context(REFUSED)?;

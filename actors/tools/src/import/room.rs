@@ -95,7 +95,7 @@ pub fn check(primary: &CheckedPrimary, demand: &Demand, contents: &Contents) -> 
     ensure!(
         limit == 0 || needed <= free,
         "{} has no room: the keys need about {}, and {} of its {setting} of {} are free, so it would {outcome} keys. \
-         Raise {setting}, choose fewer keys with --pattern, or add --skip-room-check",
+         Raise {setting}, choose fewer keys, or add --skip-room-check",
         primary.server.url.address,
         size_text(needed),
         size_text(free),
