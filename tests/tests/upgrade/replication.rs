@@ -81,3 +81,15 @@ fn an_upgrade_does_not_wait_for_a_name_lookup() {
     upgrade(&server);
     assert_eq!(info(&mut connect(&server), "master_host"), "localhost");
 }
+
+#[test]
+fn a_writable_replica_still_frees_its_local_keys() {
+    let (_primary, replica) = pair("ours", "ours");
+    ask_ok(&mut connect(&replica), "SET lasting 1 EX 1000");
+    roll_back(&replica, || ());
+    assert_eq!(info(&mut connect(&replica), "slave_expires_tracked_keys"), "1");
+    ask_ok(&mut connect(&replica), "SET brief 1 PX 3000");
+    upgrade(&replica);
+    wait_for_reply(&mut connect(&replica), "DBSIZE", "1");
+    assert_eq!(info(&mut connect(&replica), "slave_expires_tracked_keys"), "1");
+}

@@ -98,6 +98,7 @@ impl NodeImage {
         held.send(ShardMessage::Load(std::mem::take(&mut self.shards)));
         store.scripting.take_from(&self.store.scripting);
         store.indexes.install(self.store.indexes.roster().catalog.clone());
+        store.replication.take_local_expiries(&self.store.replication);
         store.memory.inherit_startup(&self.store.memory);
         store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
         store.stats.changes.add(self.unsaved_changes);

@@ -13,6 +13,7 @@ use simurgh_store::persistence::Store;
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::log::ClosedAof;
 use simurgh_store::stream::mirror::StreamTail;
+use simurgh_store::stream::peers::LocalKey;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
@@ -80,13 +81,16 @@ impl NodeImage {
 
     /// The records that complete a copy of the data.
     pub fn records(&self) -> impl Iterator<Item = (HandoverRecord, Option<BorrowedFd<'_>>)> {
-        let counters = [
+        let mut counters = vec![
             number(self.last_client_id),
             number(self.last_save_s),
             number(self.unsaved_changes),
             self.stream.ancestry.to_string().into_bytes(),
             number(self.stream.dropped_writes),
         ];
+        for (key, at_ms) in self.store.replication.local_expiries().iter() {
+            counters.extend([number(key.database as u64), key.name.to_vec(), number(*at_ms)]);
+        }
         let mut records = vec![
             settings_record(&self.settings),
             identity_record(self.stream.identity),
@@ -122,6 +126,10 @@ impl NodeImage {
                     (words.number()?, words.number()?, words.number()?);
                 self.stream.ancestry = Ancestry::parse(&words.later_text());
                 self.stream.dropped_writes = words.later_text().parse().unwrap_or(0);
+                while let Ok(database) = words.later_text().parse() {
+                    let key = LocalKey { database, name: words.word()?.into() };
+                    self.store.replication.note_local_expiry(key, Some(words.number()?));
+                }
             }
             ("aof", _) => {
                 let sealer = Sealer::new(words.number()?, words.number()?);
