@@ -1,13 +1,16 @@
 //! Access to an existing entry. Every change made through it keeps the database's counts of memory, keys and expiries
 //! correct.
 //!
-//! An [`Occupied`] borrows its database exclusively, and only `take`, which consumes it, changes a table. So its place stays current.
+//! The `unsafe` code relies on one rule: a [`CurrentPlace`] lives only in an [`Occupied`]. That borrows the place's database
+//! exclusively, and only `take`, which consumes it, adds to or removes from a table.
 #![allow(unsafe_code)]
 
+use crate::cold::ColdKeys;
 use crate::database::Database;
-use crate::entries::{EntryPosition, GROUP};
+use crate::entries::{Entries, EntryPosition, GROUP};
 use crate::expiry_index::ExpiryItem;
 use crate::key_sizes::bin_of;
+use crate::shard::Shard;
 use simurgh_protocol::config::StringCodec;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_values::collection::Collection;
@@ -18,10 +21,56 @@ use simurgh_values::tables::slot_table::BucketPosition;
 
 /// An entry that is there, to be read, changed or removed.
 pub struct Occupied<'a> {
-    pub(crate) database: &'a mut Database,
+    database: &'a mut Database,
     slot: usize,
-    place: BucketPosition,
+    place: CurrentPlace,
     hash: u64,
+}
+
+/// Where the entry of an [`Occupied`] is. Each method borrows the database's entries, so the compiler checks that no view meets a change.
+struct CurrentPlace(BucketPosition);
+
+impl CurrentPlace {
+    #[inline]
+    fn view<'e>(&self, _entries: &'e Entries) -> EntryRef<'e> {
+        // SAFETY: by the rule the place is current, and its table stays borrowed for `'e`.
+        unsafe { self.0.view() }
+    }
+
+    #[inline]
+    fn change<R>(&self, _entries: &mut Entries, with: impl FnOnce(&mut Entry) -> R) -> R {
+        // SAFETY: by the rule the place is current, and its table is borrowed exclusively.
+        unsafe { self.0.change(with) }
+    }
+}
+
+/// What [`Shard::look_up`] has found. Without a usable entry, the caller gets the shard back.
+pub enum Lookup<'a> {
+    /// The entry, and the shard's count of hits.
+    Usable(Occupied<'a>, &'a mut u64),
+    /// The key has an entry, which the caller did not want.
+    Refused(&'a mut Shard),
+    /// The key has no entry.
+    Missing(&'a mut Shard),
+}
+
+impl Shard {
+    /// Finds the key's entry in a database, and asks `is_usable` about it. A cold key is loaded.
+    #[inline(always)]
+    pub fn look_up(
+        &mut self,
+        number: usize,
+        key: &Key<'_>,
+        is_usable: impl FnOnce(EntryRef<'_>) -> bool,
+    ) -> Lookup<'_> {
+        let Some(entry) = self.database_mut(number).occupied(key) else { return Lookup::Missing(self) };
+        if !is_usable(entry.view()) {
+            return Lookup::Refused(self);
+        }
+        // To return `entry` itself would keep the shard borrowed on the other paths too. Its database is the open one.
+        let Occupied { slot, place, hash, .. } = entry;
+        Lookup::Usable(Occupied { database: self.databases.open_mut(), slot, place, hash }, &mut self.stats.hits)
+    }
 }
 
 impl Database {
@@ -29,8 +78,7 @@ impl Database {
     #[inline(always)]
     pub fn occupied(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
         let spot = self.entries.find(key).or_else(|| self.cold.is_some().then(|| self.find_cold(key)).flatten())?;
-        // SAFETY: the spot was just found in this database.
-        Some(unsafe { Occupied::at(self, spot, key.hash) })
+        Some(Occupied { database: self, slot: spot.slot, place: CurrentPlace(spot.place), hash: key.hash })
     }
 
     #[cold]
@@ -43,45 +91,38 @@ impl Database {
     /// The same for a key that is in memory.
     pub(crate) fn resident(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
         let spot = self.entries.find(key)?;
-        // SAFETY: the spot was just found in this database.
-        Some(unsafe { Occupied::at(self, spot, key.hash) })
+        Some(Occupied { database: self, slot: spot.slot, place: CurrentPlace(spot.place), hash: key.hash })
     }
 }
 
 impl<'a> Occupied<'a> {
-    /// # Safety
-    /// The spot is of this database, and no key has been added or removed since it was found.
+    /// The database's cold keys, if it has an engine.
     #[inline]
-    pub unsafe fn at(database: &'a mut Database, spot: EntryPosition, hash: u64) -> Self {
-        Self { database, slot: spot.slot, place: spot.place, hash }
+    pub(crate) fn cold(&self) -> Option<&ColdKeys> {
+        self.database.cold.as_deref()
     }
 
-    /// Ends the borrow of the database.
-    #[inline]
-    pub fn into_spot(self) -> EntryPosition {
-        EntryPosition { slot: self.slot, place: self.place }
+    pub(crate) fn cold_mut(&mut self) -> Option<&mut ColdKeys> {
+        self.database.cold.as_deref_mut()
     }
 
     /// The entry, for as long as the database is borrowed.
     #[inline]
     pub fn into_view(self) -> EntryRef<'a> {
-        // SAFETY: the place is current, and the database stays borrowed for `'a` with nothing left to change it.
-        unsafe { self.place.view() }
+        self.place.view(&self.database.entries)
     }
 
     /// Changes the entry without counting anything.
     #[inline]
     fn change_uncounted<R>(&mut self, with: impl FnOnce(&mut Entry) -> R) -> R {
-        // SAFETY: the place is current, and `&mut self` gives exclusive access to its table.
-        unsafe { self.place.change(with) }
+        self.place.change(&mut self.database.entries, with)
     }
 
     /// The entry.
     #[must_use]
     #[inline]
     pub fn view(&self) -> EntryRef<'_> {
-        // SAFETY: the place is current, and every change needs `self`, which the view borrows.
-        unsafe { self.place.view() }
+        self.place.view(&self.database.entries)
     }
 
     /// The entry is about to be another: a query, a snapshot or a checkpoint that has not seen it takes what it is now.
@@ -89,20 +130,17 @@ impl<'a> Occupied<'a> {
     fn hand_over(&mut self) {
         if let Some(feed) = &mut self.database.feed {
             std::hint::cold_path();
-            // SAFETY: the place is current, and the feed refers to no table.
-            feed.note_change(self.hash, unsafe { self.place.view() });
+            feed.note_change(self.hash, self.place.view(&self.database.entries));
         }
         if let Some(cold) = &mut self.database.cold {
             std::hint::cold_path();
-            // SAFETY: the place is current, and the lists of cold keys refer to no table.
-            cold.note_change(self.hash, unsafe { self.place.view() });
+            cold.note_change(self.hash, self.place.view(&self.database.entries));
         }
         if self.database.snapshot.cut.is_some() {
             std::hint::cold_path();
             let mark = self.database.snapshot.mark_for(&self.database.entries, self.hash);
             let Some(cut) = &mut self.database.snapshot.cut else { return };
-            // SAFETY: the place is current, `&mut self` gives exclusive access to its table, and a cut refers to no table.
-            unsafe { self.place.change(|entry| cut.hand_over(entry, mark)) }
+            self.place.change(&mut self.database.entries, |entry| cut.hand_over(entry, mark));
         }
     }
 
@@ -120,8 +158,7 @@ impl<'a> Occupied<'a> {
             self.database.bytes = self.database.bytes + after - before;
         }
         if let Some(sizes) = &mut self.database.prefix_sizes {
-            // SAFETY: the place is current, and the sizes refer to no table.
-            sizes.resize(self.slot, unsafe { self.place.view() }.key(), (before, after), IS_LENT);
+            sizes.resize(self.slot, self.place.view(&self.database.entries).key(), (before, after), IS_LENT);
         }
         self.database.recount(bin_before, bin_after);
         result
@@ -191,8 +228,7 @@ impl<'a> Occupied<'a> {
     }
 
     fn take_replaced_collection(&mut self) -> Option<Collection> {
-        // SAFETY: the place is current, and the index of labels refers to no table.
-        self.database.labels.remove(unsafe { self.place.view() }.key(), &mut self.database.bytes);
+        self.database.labels.remove(self.place.view(&self.database.entries).key(), &mut self.database.bytes);
         self.take_collection()
     }
 
@@ -262,8 +298,8 @@ impl<'a> Occupied<'a> {
         let Self { database, slot, place, hash } = self;
         let table = database.entries.tables.get_mut(slot);
         let before = table.bytes();
-        // SAFETY: the place is current, and was found in the table of this slot.
-        let entry = unsafe { table.remove(place) };
+        // SAFETY: by the rule the place is current, and it was found in the table of this slot.
+        let entry = unsafe { table.remove(place.0) };
         database.bytes = database.bytes + table.bytes() - before - entry.view().memory();
         if let Some(cold) = &mut database.cold {
             cold.note_removal(entry.view().key());
@@ -288,7 +324,11 @@ impl<'a> Occupied<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shard::Layout;
+    use proptest::prelude::*;
+    use simurgh_values::primitives::key_hash::KeyHasher;
     use simurgh_values::string::StoredString;
+    use std::collections::BTreeMap;
 
     #[test]
     fn a_value_is_overwritten_in_place() {
@@ -302,5 +342,41 @@ mod tests {
         entry.set_expiry(Some(1));
         assert!(!entry.view().is_plain(50));
         entry.free();
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.min(32)))]
+
+        #[test]
+        fn an_entry_stays_at_hand_through_its_changes_and_the_counts_follow(
+            steps in prop::collection::vec((0..2_usize, 0..20_u8, 0..600_usize, prop::option::of(1..1000_i64)), 0..200),
+        ) {
+            let mut shard = Shard::new(0, &Layout::new(1, 2, KeyHasher::new(42)));
+            let hasher = shard.hasher.clone();
+            let mut model = BTreeMap::new();
+            for (number, name, length, expires_at) in steps {
+                let key = hasher.key(std::slice::from_ref(&name));
+                let value = vec![name; length];
+                let before = model.insert((number, name), (value.clone(), expires_at));
+                match shard.look_up(number, &key, |_| length % 5 != 0) {
+                    Lookup::Usable(mut entry, _) => {
+                        let view = entry.view();
+                        prop_assert_eq!(Some((view.string().unwrap().to_vec(), view.expires_at())), before);
+                        entry.set_expiry(expires_at);
+                        entry.set_value(StringValue::Bytes(&value), Encoding::Raw);
+                        prop_assert_eq!(entry.into_view().string().unwrap().to_vec(), value);
+                    }
+                    Lookup::Refused(shard) => {
+                        shard.database_mut(number).occupied(&key).unwrap().remove();
+                        model.remove(&(number, name));
+                    }
+                    Lookup::Missing(shard) => {
+                        prop_assert_eq!(before, None);
+                        shard.database_mut(number).insert(&key, StringValue::Bytes(&value), Encoding::Raw, expires_at, 0);
+                    }
+                }
+            }
+            shard.audit().unwrap();
+        }
     }
 }

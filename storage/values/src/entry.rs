@@ -25,7 +25,7 @@ use crate::collection::Collection;
 use crate::relocation::Relocation;
 use crate::string::encoding_beside;
 use crate::string::{StoredString, StringValue};
-use header::{Header, LONG_KEY, SNAPSHOT_MARK, entry_size, key_start};
+use header::{Header, LONG_KEY, entry_size, key_start};
 use outside::{OutsideString, padded_copy};
 use simurgh_extension::size_class;
 use simurgh_protocol::knobs::Knob;
@@ -300,19 +300,16 @@ impl Entry {
         self.0 = base;
     }
 
-    /// Replaces access field.
+    /// Replaces the access field.
+    #[inline]
     pub fn set_access(&mut self, access: u32) {
-        // SAFETY: the encoding and the lengths stay as they are.
-        let header = unsafe { self.header_mut() };
-        header.set_meta(!0xff, access << 8);
+        self.view().note_access(access);
     }
 
     /// Marks the entry.
     #[inline]
     pub fn set_snapshot_mark(&mut self, snapshot_mark: bool) {
-        // SAFETY: the encoding and the lengths stay as they are.
-        let header = unsafe { self.header_mut() };
-        header.set_meta(SNAPSHOT_MARK, if snapshot_mark { SNAPSHOT_MARK } else { 0 });
+        self.view().header().set_snapshot_mark(snapshot_mark);
     }
 
     #[inline]

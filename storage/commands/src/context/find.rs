@@ -1,12 +1,12 @@
 //! Looking a key up for a command: expiry, the access field, hits and misses, in one visit to the key's shard.
-#![allow(unsafe_code)]
 
 use super::Context;
 use simurgh_keyspace::expiry::remove_expired;
 use simurgh_keyspace::notify::Class;
-use simurgh_keyspace::occupied::Occupied;
+use simurgh_keyspace::occupied::{Lookup, Occupied};
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::Origin;
+use simurgh_values::entry::EntryRef;
 use simurgh_values::primitives::key_hash::Key;
 
 /// The side effects of a lookup.
@@ -32,9 +32,12 @@ impl Context<'_> {
     pub(super) fn find(&mut self, key: &Key<'_>, traces: Traces) -> (Option<Occupied<'_>>, &mut Reply) {
         let shard = self.shards.shard(self.layout.shard_of(key));
         let events = || if self.origin == Origin::Replay { Class::NONE } else { self.settings.events };
-        if let Some(mut entry) = shard.database_mut(self.database).occupied(key) {
-            let is_due = entry.view().expires_at().is_some_and(|at| at <= self.now_ms);
-            if !is_due || self.origin == Origin::Replay || self.effects.shows_expired {
+        let is_usable = |entry: EntryRef<'_>| {
+            let is_due = entry.expires_at().is_some_and(|at| at <= self.now_ms);
+            !is_due || self.origin == Origin::Replay || self.effects.shows_expired
+        };
+        let shard = match shard.look_up(self.database, key, is_usable) {
+            Lookup::Usable(mut entry, hits) => {
                 if traces.access && !self.no_touch {
                     let before = entry.view().access();
                     let access = self.settings.access.used_at(before, self.now_ms, &self.layout.turnover, self.random);
@@ -42,16 +45,17 @@ impl Context<'_> {
                         entry.set_access(access);
                     }
                 }
-                // To return `entry` itself would keep the shard borrowed on the other paths too.
-                let spot = entry.into_spot();
-                shard.stats.hits += u64::from(traces.count);
-                // SAFETY: the spot was found above in this database, and the shard has been borrowed since without a key changing.
-                return (Some(unsafe { Occupied::at(shard.databases.open_mut(), spot, key.hash) }), self.reply);
+                *hits += u64::from(traces.count);
+                return (Some(entry), self.reply);
             }
-            if !self.effects.keeps_expired {
-                remove_expired(shard, self.effects, events(), self.database, key);
+            Lookup::Refused(shard) => {
+                if !self.effects.keeps_expired {
+                    remove_expired(shard, self.effects, events(), self.database, key);
+                }
+                shard
             }
-        }
+            Lookup::Missing(shard) => shard,
+        };
         shard.stats.misses += u64::from(traces.count);
         if traces.count {
             shard.database(self.database).note_miss(key, &self.settings.access, &self.layout.turnover);

@@ -2,6 +2,7 @@
 
 use super::estimate::VALUES;
 use super::{REGISTERS, Registers};
+use simurgh_processor::wide::with_best_instructions;
 
 /// The length of all registers.
 pub const BYTES: usize = REGISTERS * 6 / 8;
@@ -15,19 +16,12 @@ fn pack([a, b, c, d]: [u8; 4]) -> [u8; 3] {
     [a | b << 6, b >> 2 | c << 4, c >> 4 | d << 2]
 }
 
-/// Raises each register of `bytes` to that of `other`, without unpacking them. On arm64 the plain loop compiles to NEON.
-#[allow(unsafe_code)]
+/// Raises each register of `bytes` to that of `other`, without unpacking them.
 pub fn merge(bytes: &mut [u8], other: &[u8]) {
-    #[cfg(target_arch = "x86_64")]
-    if is_x86_feature_detected!("avx2") {
-        #[target_feature(enable = "avx2")]
-        fn with_avx2(bytes: &mut [u8], other: &[u8]) {
-            merge_words(bytes, other);
-        }
-        // SAFETY: the function needs the feature that was just detected.
-        return unsafe { with_avx2(bytes, other) };
-    }
-    merge_words(bytes, other);
+    with_best_instructions(
+        #[inline(always)]
+        move || merge_words(bytes, other),
+    );
 }
 
 /// Six bytes hold eight registers. Six of these lie within a 16-bit word, and the other two within a word at an odd offset.

@@ -44,7 +44,7 @@ impl Occupied<'_> {
     /// As [`Occupied::edit_value`], for a string that may be in pages or may go over to them.
     #[inline]
     pub fn edit_string<R>(&mut self, length: usize, with: impl FnOnce(StringEdit<'_>) -> R) -> R {
-        let Some(mut value) = self.database.cold.is_some().then(|| self.take_paged_string(length)).flatten() else {
+        let Some(mut value) = self.cold().is_some().then(|| self.take_paged_string(length)).flatten() else {
             return self.edit_value(length, |bytes| with(StringEdit::Bytes(bytes)));
         };
         let string = PagedString::of_mut(&mut value).expect("it was taken as one");
@@ -61,7 +61,7 @@ impl Occupied<'_> {
         if let StoredString::Paged(_) = text {
             return self.take_collection();
         }
-        let (tier, length) = (&self.database.cold.as_ref()?.tier, length.max(text.text_length()));
+        let (tier, length) = (&self.cold()?.tier, length.max(text.text_length()));
         if !tier.pages_edited(text, length) {
             return None;
         }
@@ -69,7 +69,7 @@ impl Occupied<'_> {
         tier.uses_format_12.store(true, Relaxed);
         let (source, key): (Arc<dyn PageSource>, _) = (tier.clone(), self.view().key().into());
         let paged = Collection::from(text.with_text(|text| PagedString::new(text, length, &source)));
-        let cold = self.database.cold.as_mut()?;
+        let cold = self.cold_mut()?;
         // A value that the engine has in parts is written anew.
         source.note_changed(if cold.large.contains_key(&key) { paged.bytes() as u64 } else { 0 });
         cold.forgo_journal();

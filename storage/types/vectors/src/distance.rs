@@ -2,13 +2,13 @@
 //!
 //! Floats are summed in fixed lanes and never with a fused multiply-add. The compiler may then use any vector instructions, and
 //! the result has the same bits on every processor. Replicas depend on that to build the same graph.
-#![allow(unsafe_code)]
+
+use simurgh_processor::prefetch::{CACHE_LINE, prefetch_up_to};
 
 /// Enough to keep four AVX2 registers or eight NEON registers busy.
 const LANES: usize = 32;
 /// The lanes for what is left after the last full round.
 const NARROW_LANES: usize = 8;
-const CACHE_LINE: usize = 64;
 /// The processor finds the rest of a longer vector by itself.
 const PREFETCHED_BYTES_MAX: usize = 8 * CACHE_LINE;
 
@@ -22,18 +22,10 @@ macro_rules! with_best_instructions {
         #[must_use]
         #[inline]
         pub fn $name(a: $a, b: $b) -> $result {
-            #[cfg(target_arch = "x86_64")]
-            {
-                #[target_feature(enable = "avx2,popcnt")]
-                fn wide(a: $a, b: $b) -> $result {
-                    $plain(a, b)
-                }
-                if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("popcnt") {
-                    // SAFETY: the processor has both features.
-                    return unsafe { wide(a, b) };
-                }
-            }
-            $plain(a, b)
+            simurgh_processor::wide::with_best_instructions(
+                #[inline(always)]
+                move || $plain(a, b),
+            )
         }
     };
 }
@@ -112,31 +104,6 @@ fn plain_differing_bits(a: &[u8], b: &[u8]) -> u32 {
 #[inline]
 pub fn prefetch<T>(items: &[T]) {
     prefetch_up_to(items, PREFETCHED_BYTES_MAX);
-}
-
-/// The same for up to `bytes_max` bytes.
-#[inline]
-pub(crate) fn prefetch_up_to<T>(items: &[T], bytes_max: usize) {
-    let start = items.as_ptr().cast::<u8>();
-    for offset in (0..size_of_val(items).min(bytes_max)).step_by(CACHE_LINE) {
-        prefetch_line(start.wrapping_add(offset));
-    }
-}
-
-#[inline(always)]
-fn prefetch_line(address: *const u8) {
-    #[cfg(target_arch = "x86_64")]
-    // SAFETY: a prefetch changes only the caches, whatever the address.
-    unsafe {
-        std::arch::x86_64::_mm_prefetch(address.cast(), std::arch::x86_64::_MM_HINT_T0);
-    }
-    #[cfg(target_arch = "aarch64")]
-    // SAFETY: a prefetch changes only the caches, whatever the address.
-    unsafe {
-        std::arch::asm!("prfm pldl1keep, [{}]", in(reg) address, options(nostack, readonly, preserves_flags));
-    }
-    #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
-    let _ = address;
 }
 
 #[cfg(test)]

@@ -55,14 +55,14 @@ impl Header {
 
     #[inline]
     pub fn set_encoding(&mut self, bits: u32) {
-        self.set_meta(ENCODING, bits);
+        let meta = self.meta.get_mut();
+        *meta = *meta & !ENCODING | bits;
     }
 
-    /// Replaces the bits of `mask`.
+    /// Only the entry's owner calls this, so no other change of `meta` can be lost.
     #[inline]
-    pub fn set_meta(&mut self, mask: u32, bits: u32) {
-        let meta = self.meta.get_mut();
-        *meta = *meta & !mask | bits;
+    pub fn set_snapshot_mark(&self, is_marked: bool) {
+        self.meta.store(self.meta() & !SNAPSHOT_MARK | if is_marked { SNAPSHOT_MARK } else { 0 }, Relaxed);
     }
 
     #[inline]
@@ -70,7 +70,7 @@ impl Header {
         self.meta.load(Relaxed)
     }
 
-    /// Of two readers that do this at once, one is forgotten. The other bits change only through `&mut self`.
+    /// Of two readers that do this at once, one is forgotten. Only the entry's owner changes the other bits.
     #[inline]
     pub fn note_access(&self, access: u32) {
         self.meta.store(self.meta() & 0xff | access << 8, Relaxed);

@@ -1,6 +1,10 @@
 //! Tests of entries: every part survives every change, and no bytes are read as a pointer.
 
 use super::*;
+use crate::collection::EmptyCollection;
+use crate::list::List;
+use proptest::prelude::*;
+use simurgh_protocol::config::StringCodec;
 use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 
 #[test]
@@ -140,4 +144,99 @@ fn a_compressed_string_stays_so_until_it_is_edited() {
     assert!(matches!(entry.view().string(), Ok(StoredString::Bytes([b'S', b'o', .., b' ', 0]))));
     copy.free();
     entry.free();
+}
+
+#[derive(Clone, Debug)]
+enum Change {
+    Set(Vec<u8>, Option<i64>),
+    Grow(usize),
+    Expire(Option<i64>),
+    Compress,
+    Rename(Vec<u8>),
+    Copy,
+    Relocate,
+    BecomeList,
+}
+
+/// Lengths around those at which a string moves out of its entry, or a key's length out of the header.
+fn length() -> impl Strategy<Value = usize> {
+    prop_oneof![0..100_usize, 500..530_usize, 1020..1030_usize, Just(SHARED_VALUE_MIN), 65_530..65_540_usize]
+}
+
+fn change() -> impl Strategy<Value = Change> {
+    let bytes = || (any::<u8>(), length()).prop_map(|(byte, length)| vec![byte; length]);
+    prop_oneof![
+        (bytes(), any::<Option<i64>>()).prop_map(|(value, expires_at)| Change::Set(value, expires_at)),
+        length().prop_map(Change::Grow),
+        any::<Option<i64>>().prop_map(Change::Expire),
+        Just(Change::Compress),
+        bytes().prop_map(Change::Rename),
+        Just(Change::Copy),
+        Just(Change::Relocate),
+        Just(Change::BecomeList),
+    ]
+}
+
+/// What an entry should hold. A list has no text.
+#[derive(Debug, Default, PartialEq)]
+struct Parts {
+    key: Vec<u8>,
+    text: Option<Vec<u8>>,
+    expires_at: Option<i64>,
+}
+
+fn apply(change: Change, mut entry: Entry, model: &mut Parts) -> Entry {
+    match change {
+        Change::Set(text, expires_at) => {
+            entry.replace(StringValue::Bytes(&text), Encoding::Raw, expires_at, RequestBuffer::NONE);
+            model.text = Some(text);
+            model.expires_at = expires_at;
+        }
+        Change::Grow(added) => {
+            if let Some(text) = &mut model.text {
+                text.resize(text.len() + added, 0);
+                text.push(7);
+                entry.grow_value(text.len());
+                entry.value_bytes_mut()[text.len() - 1] = 7;
+            }
+        }
+        Change::Expire(expires_at) => {
+            entry.set_expiry(expires_at);
+            model.expires_at = expires_at;
+        }
+        Change::Compress => entry.compress(StringCodec::Lz4),
+        Change::Rename(key) => {
+            entry = entry.under(&key);
+            model.key = key;
+        }
+        Change::Copy => {
+            let copy = Entry::copy_of(entry.view(), &model.key, entry.view().access());
+            std::mem::replace(&mut entry, copy).free();
+        }
+        Change::Relocate => entry.relocate(&mut Relocation::new(|_| true)),
+        Change::BecomeList => {
+            entry.put_collection(List::empty());
+            model.text = None;
+        }
+    }
+    entry
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.min(64)))]
+
+    #[test]
+    fn parts_survive_any_changes(changes in prop::collection::vec(change(), 0..40)) {
+        let mut model = Parts { text: Some(Vec::new()), ..Parts::default() };
+        let mut entry = Entry::new(b"", StringValue::Bytes(b""), Encoding::Raw, None, 7);
+        for change in changes {
+            entry = apply(change, entry, &mut model);
+            let view = entry.view();
+            let text = view.string().ok().map(|text| text.to_vec());
+            prop_assert_eq!(&Parts { key: view.key().to_vec(), text, expires_at: view.expires_at() }, &model);
+            prop_assert_eq!(view.type_name(), if model.text.is_some() { "string" } else { "list" });
+            prop_assert_eq!(view.access(), 7);
+        }
+        entry.free();
+    }
 }

@@ -23,7 +23,7 @@ impl<'a> EntryRef<'a> {
     }
 
     #[inline]
-    fn header(&self) -> &Header {
+    pub(super) fn header(&self) -> &Header {
         // SAFETY: by the layout rule an entry begins with a header and is aligned for it.
         unsafe { self.base.cast::<Header>().as_ref() }
     }

@@ -74,17 +74,14 @@ impl<P: Thin, L> PackedOr<P, L> {
     pub fn large(value: Box<L>) -> Self {
         let () = Self::FIT;
         let word = NonNull::from(Box::leak(value)).cast::<u8>();
-        // SAFETY: one byte behind the start of a box is in it or at its end, since its alignment is at least two; an `L` without
-        // a size has a pointer that is never followed.
-        Self { word: unsafe { NonNull::new_unchecked(word.as_ptr().wrapping_add(LARGE)) }, owns: PhantomData }
+        Self { word: word.map_addr(|address| address | LARGE), owns: PhantomData }
     }
 
     /// The form in pages.
     pub fn paged(tree: PageTree) -> Self {
         let () = Self::FIT;
         let word = NonNull::from(Box::leak(Box::new(tree))).cast::<u8>();
-        // SAFETY: a tree has more than three bytes, so the pointer stays within its box.
-        Self { word: unsafe { word.add(PAGED) }, owns: PhantomData }
+        Self { word: word.map_addr(|address| address | PAGED), owns: PhantomData }
     }
 
     fn is_large(&self) -> bool {

@@ -13,7 +13,7 @@
 //! slots still uses all its shards.
 
 use crate::primitives::fold_hash::FoldHash;
-use crate::primitives::word_cipher::WordCipher;
+use simurgh_processor::word_cipher::WordCipher;
 use simurgh_protocol::HashSlot;
 use std::sync::Arc;
 

@@ -1,7 +1,5 @@
-//! Building blocks that know nothing about values: key hashing, random numbers, prefetching.
+//! Building blocks that know nothing about values: key hashing and random numbers.
 
 mod fold_hash;
 pub mod key_hash;
-pub mod prefetch;
 pub mod random;
-pub(crate) mod word_cipher;

@@ -124,6 +124,8 @@ impl std::fmt::Debug for PackedSet {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::packed::packed_or::{PackedForm, PackedOr};
+    use proptest::prelude::*;
 
     #[test]
     fn the_form_is_recognised_at_every_size_and_width() {
@@ -151,6 +153,56 @@ mod tests {
         list.push_back(1_i64);
         // Half an element would leave eight bytes.
         list.split_off(list.end() - 1);
+    }
+
+    type AnySet = PackedOr<PackedSet, Vec<i64>>;
+
+    /// The number of its form, and its length.
+    fn form_and_length(set: &AnySet) -> (u8, usize) {
+        match set.get() {
+            PackedForm::Packed(packed) => match packed.get() {
+                PackedSetForm::Ints(ints) => (0, ints.len()),
+                PackedSetForm::List(list) => (1, list.len()),
+            },
+            PackedForm::Large(numbers) => (2, numbers.len()),
+            PackedForm::Paged(_) => unreachable!("it never gets pages"),
+        }
+    }
+
+    /// Returns whether the set has grown.
+    fn add(set: &mut AnySet, number: i64) -> bool {
+        match set.get_mut() {
+            PackedForm::Packed(packed) => match packed.get_mut() {
+                PackedSetForm::Ints(ints) => return ints.insert(number),
+                PackedSetForm::List(list) => list.push_back(number),
+            },
+            PackedForm::Large(numbers) => numbers.push(number),
+            PackedForm::Paged(_) => unreachable!("it never gets pages"),
+        }
+        true
+    }
+
+    proptest! {
+        #[test]
+        fn one_word_keeps_its_form_through_any_changes(
+            changes in prop::collection::vec((0..12_u8, any::<i64>(), 0..64_u32), 0..60),
+        ) {
+            let mut set = AnySet::default();
+            let mut model = (0, 0);
+            for (kind, number, shift) in changes {
+                match kind {
+                    0 => set = AnySet::default(),
+                    1 => set = AnySet::packed(Listpack::new().into()),
+                    2 => set = AnySet::large(Box::default()),
+                    3 => set = set.clone(),
+                    _ => model.1 += usize::from(add(&mut set, number >> shift)),
+                }
+                if kind < 3 {
+                    model = (kind, 0);
+                }
+                prop_assert_eq!(form_and_length(&set), model);
+            }
+        }
     }
 
     impl PackedSetForm<&mut Intset, &mut Listpack> {

@@ -9,7 +9,7 @@
 
 use super::id::StreamId;
 use crate::paged::{PageRecord, PageRecords, PageSource, PageTree, TreeKind};
-use crate::primitives::prefetch::prefetch_later_nodes;
+use simurgh_processor::prefetch::prefetch_later_nodes;
 use std::collections::{BTreeMap, btree_map};
 use std::ops::RangeInclusive;
 use std::sync::Arc;

@@ -329,6 +329,7 @@ unsafe impl BlockElement for Field {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::prelude::*;
 
     #[test]
     fn members_of_every_length_read_back() {
@@ -341,27 +342,41 @@ mod tests {
         assert_eq!(<Member as Element>::bytes(Member::new(&[0; 16]).bytes()), 16, "no byte for the length");
     }
 
-    #[test]
-    fn fields_survive_every_change() {
-        let lengths = [0, 1, 11, 13, 14, 29, 30, 126, 127, 128, 129, 200, 512, 1500, 1530, 1536, 16_383, 16_384];
-        let mut field = Field::new(b"name", b"", None);
-        for (step, length) in lengths.iter().chain(lengths.iter().rev()).cycle().take(200).enumerate() {
-            let value = vec![step as u8; *length];
-            let expires_at = [None, Some(-1), Some(i64::MAX)][step % 3];
-            match step % 4 {
-                0 => field.replace(&value, expires_at),
-                1 => {
-                    field.set_value(&value);
-                    field.set_expiry(expires_at);
+    /// Lengths around those at which a length takes another byte, or a value lies apart.
+    fn length() -> impl Strategy<Value = usize> {
+        prop_oneof![0..40_usize, 125..131_usize, 510..514_usize, 1528..1538_usize, 16_382..16_386_usize]
+    }
+
+    proptest! {
+        #[test]
+        fn fields_survive_any_changes(
+            name_length in length(),
+            changes in prop::collection::vec((0..4_u8, length(), any::<Option<i64>>()), 0..20),
+        ) {
+            let name = vec![b'n'; name_length];
+            let mut field = Field::new(&name, b"", None);
+            let mut value = Vec::new();
+            let mut expires_at = None;
+            for (step, (kind, length, expiry)) in changes.into_iter().enumerate() {
+                match kind {
+                    0 => {
+                        value = vec![step as u8; length];
+                        expires_at = expiry;
+                        field.replace(&value, expires_at);
+                    }
+                    1 => {
+                        value = vec![step as u8; length];
+                        field.set_value(&value);
+                    }
+                    2 => {
+                        expires_at = expiry;
+                        field.set_expiry(expires_at);
+                    }
+                    _ => field = field.clone(),
                 }
-                2 => {
-                    field.set_expiry(expires_at);
-                    field.set_value(&value);
-                }
-                _ => field = Field::new(b"name", &value, expires_at),
+                let view = field.view();
+                prop_assert_eq!((view.field(), view.value(), view.expires_at()), (&name[..], &value[..], expires_at));
             }
-            let view = field.view();
-            assert_eq!((view.field(), view.value(), view.expires_at()), (&b"name"[..], &value[..], expires_at));
         }
     }
 

@@ -17,7 +17,7 @@ mod range;
 
 pub use range::RankRange;
 
-use crate::primitives::prefetch::{prefetch, prefetch_slice};
+use simurgh_processor::prefetch::{prefetch, prefetch_slice};
 use std::ops::Range;
 
 /// Items of a leaf: 512 bytes of pointers.

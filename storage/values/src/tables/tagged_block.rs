@@ -7,9 +7,9 @@
 //! owned by one element, which knows `size` from the pointer's bits and the block's own first bytes.
 #![allow(unsafe_code)]
 
-use crate::primitives::prefetch::prefetch;
 use crate::tables::element::Element;
 use simurgh_extension::size_class;
+use simurgh_processor::prefetch::prefetch;
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::ptr::NonNull;
 

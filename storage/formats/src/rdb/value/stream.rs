@@ -13,10 +13,10 @@
 //! ```
 
 use super::{LoadOptions, ValueRefusal, kind, read_listpack};
+use simurgh_processor::prefetch::prefetch_later_nodes;
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::{read_length, write_length};
 use simurgh_values::codec::string::{Sink, read_string};
-use simurgh_values::primitives::prefetch::prefetch_later_nodes;
 use simurgh_values::stream::encode::{
     StreamForm, UNKNOWN, write_consumer_head, write_counters, write_group_head, write_id, write_node, write_pending,
     write_producer, write_producers_head, write_producers_tail,

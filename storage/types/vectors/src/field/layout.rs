@@ -6,7 +6,8 @@
 use super::format::{ElementType, Format, Metric, Vector};
 use super::row_table::{OwnedRow, Row};
 use super::split;
-use crate::distance::{prefetch, prefetch_up_to};
+use crate::distance::prefetch;
+use simurgh_processor::prefetch::prefetch_up_to;
 use std::borrow::Cow;
 
 /// Splitting a shorter vector saves no time.

@@ -3,7 +3,6 @@
 //! A row's front has the vector's length as a float and the upper halves, and its back the lower ones. In each block of 32
 //! elements, word `i` has the halves of the elements `i` and `i + 16`, so a shift and a mask widen them in the lanes of
 //! [`crate::distance`], whose rules these sums follow.
-#![allow(unsafe_code)]
 
 use super::row_table::{OwnedRow, Row};
 use super::sums;

@@ -1,5 +1,4 @@
 //! Dot products and sums of squared differences, for each type of element. They follow the rules of [`crate::distance`].
-#![allow(unsafe_code)]
 
 use super::halves::{widen_brain, widen_half};
 use crate::distance::with_best_instructions;
@@ -157,49 +156,29 @@ macro_rules! sum_of_narrow_floats {
     ($name:ident, $term:ident, $plain:ident, $wide:ident) => {
         pub fn $name(a: &[u8], b: &[u8]) -> f32 {
             #[cfg(target_arch = "x86_64")]
-            {
-                #[target_feature(enable = "avx2,f16c")]
-                fn wide(a: &[u8], b: &[u8]) -> f32 {
-                    sum(a, b, |group| x86::$wide(group), $term)
-                }
-                if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("f16c") {
-                    // SAFETY: the processor has both features.
-                    return unsafe { wide(a, b) };
-                }
+            if let Some(avx2) = simurgh_processor::wide::Avx2::detect() {
+                return avx2.run(
+                    #[inline(always)]
+                    move || {
+                        sum(
+                            a,
+                            b,
+                            #[inline(always)]
+                            move |group| avx2.$wide(group),
+                            $term,
+                        )
+                    },
+                );
             }
             sum(a, b, $plain, $term)
         }
     };
 }
 
-sum_of_narrow_floats!(dot_halves, product, halves, wide_halves);
-sum_of_narrow_floats!(squares_halves, squared_difference, halves, wide_halves);
-sum_of_narrow_floats!(dot_brains, product, brains, wide_brains);
-sum_of_narrow_floats!(squares_brains, squared_difference, brains, wide_brains);
-
-#[cfg(target_arch = "x86_64")]
-mod x86 {
-    use super::{GROUP, Group};
-    use std::arch::x86_64::{__m128i, __m256, __m256i, _mm256_cvtepu16_epi32, _mm256_cvtph_ps, _mm256_slli_epi32};
-    use std::mem::transmute;
-
-    #[inline]
-    #[target_feature(enable = "avx2,f16c")]
-    pub fn wide_halves(group: &Group<2>) -> [f32; GROUP] {
-        // SAFETY: each pair of types has one size, and any bits are valid in all four.
-        unsafe { transmute::<__m256, [f32; GROUP]>(_mm256_cvtph_ps(transmute::<Group<2>, __m128i>(*group))) }
-    }
-
-    #[inline]
-    #[target_feature(enable = "avx2,f16c")]
-    pub fn wide_brains(group: &Group<2>) -> [f32; GROUP] {
-        // SAFETY: each pair of types has one size, and any bits are valid in all four.
-        unsafe {
-            let words = _mm256_cvtepu16_epi32(transmute::<Group<2>, __m128i>(*group));
-            transmute::<__m256i, [f32; GROUP]>(_mm256_slli_epi32::<16>(words))
-        }
-    }
-}
+sum_of_narrow_floats!(dot_halves, product, halves, widen_halves);
+sum_of_narrow_floats!(squares_halves, squared_difference, halves, widen_halves);
+sum_of_narrow_floats!(dot_brains, product, brains, widen_brains);
+sum_of_narrow_floats!(squares_brains, squared_difference, brains, widen_brains);
 
 #[cfg(test)]
 mod tests {

@@ -41,6 +41,9 @@ fn run(operations: &[(bool, u16)], hash: fn(u16) -> u64) {
         }
         assert_eq!(table.len(), model.len());
     }
+    table.relocate_buckets(&mut Relocation::new(|_| true));
+    let by_rank: Vec<_> = (0..).map_while(|rank| table.nth(rank)).map(|entry| entry.key()).collect();
+    assert_eq!(by_rank, table.iter().map(|entry| entry.key()).collect::<Vec<_>>());
     let mut seen = BTreeMap::new();
     table.for_each(|entry| {
         let StoredString::Int(value) = entry.string().unwrap() else { panic!("integers went in") };

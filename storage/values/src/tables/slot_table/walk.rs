@@ -1,91 +1,62 @@
 //! Walks over the hash table: every element, the n-th, the step of a scan, and a probe at a random bucket.
 
-use super::{ADDRESS, Bucket, Element, GROUPS, SlotTable, WAYS, change_word, element_of, group_of, pack, tag_of};
-use crate::primitives::key_hash::{BucketKey, hash_with};
-use crate::primitives::prefetch::prefetch;
-use std::marker::PhantomData;
-use std::mem::ManuallyDrop;
+use super::bucket::{Bucket, BucketElements, UnreadElement};
+use super::{Element, GROUPS, SlotTable, group_of};
+use crate::primitives::key_hash::BucketKey;
 
 /// How many buckets ahead of a walk the elements are prefetched. They are scattered, so each would be a cache miss.
 const BUCKETS_AHEAD: usize = 6;
 
-impl Bucket {
-    #[inline]
-    fn prefetch(&self) {
-        prefetch(self.head.as_ptr());
+/// Prefetches in three stages, each reading what the one before has loaded: a bucket, its elements, and those of its chain.
+fn prefetch_ahead_of<E: Element>(array: &[Bucket<E>], index: usize) {
+    if index == 0 {
+        array.iter().take(2 * BUCKETS_AHEAD).for_each(Bucket::prefetch);
+        array.iter().take(BUCKETS_AHEAD).for_each(Bucket::prefetch_words);
     }
-
-    /// Prefetches the elements and the chained bucket.
-    #[inline]
-    fn prefetch_words(&self) {
-        let live = self.used() | u8::from(self.is_chained()) << (WAYS - 1);
-        for (way, word) in self.words.iter().enumerate() {
-            // An unused word may be null, and prefetching an unmapped address costs a page walk.
-            let (target, harmless) = ((word & ADDRESS) as *const u8, self.head.as_ptr());
-            prefetch(std::hint::select_unpredictable(live & 1 << way != 0, target, harmless));
-        }
-    }
+    array.get(index + 2 * BUCKETS_AHEAD).inspect(|bucket| bucket.prefetch());
+    array.get(index + BUCKETS_AHEAD).inspect(|bucket| bucket.prefetch_words());
+    array.get(index + BUCKETS_AHEAD / 2).and_then(Bucket::next).inspect(|bucket| bucket.prefetch_words());
 }
 
-/// The buckets of a table, each with its chain behind it.
+/// The buckets of a table, each followed by its chain.
 struct Buckets<'a, E: Element> {
-    table: &'a SlotTable<E>,
-    /// The next array bucket to go to when the chain ends.
+    array: &'a [Bucket<E>],
+    /// Where the walk goes on when the chain ends.
     index: usize,
-    chain: *const Bucket,
+    chain: Option<&'a Bucket<E>>,
 }
 
 impl<'a, E: Element> Iterator for Buckets<'a, E> {
-    type Item = &'a Bucket;
+    type Item = &'a Bucket<E>;
 
     #[inline]
-    fn next(&mut self) -> Option<&'a Bucket> {
-        if self.chain.is_null() {
-            if self.index == self.table.bucket_count() {
-                return None;
-            }
-            // SAFETY: the index is below `bucket_count` (checked above), the array's length by the bucket rule.
-            self.chain = unsafe { self.table.buckets.add(self.index) };
-            self.index += 1;
-        }
-        // SAFETY: buckets live as long as the table, which is borrowed.
-        let bucket = unsafe { &*self.chain };
+    fn next(&mut self) -> Option<&'a Bucket<E>> {
+        let bucket = self.chain.or_else(|| self.array.get(self.index).inspect(|_| self.index += 1))?;
         self.chain = bucket.next();
         Some(bucket)
     }
 }
 
-/// The tags and words of a table.
-pub(super) struct TaggedWords<'a, E: Element> {
-    buckets: Buckets<'a, E>,
-    bucket: Option<&'a Bucket>,
-    /// The ways of `bucket` that are still to come, as bits.
-    ways: u8,
-    prefetches: bool,
-}
-
-impl<E: Element> Iterator for TaggedWords<'_, E> {
-    type Item = (u8, u64);
-
-    #[inline]
-    fn next(&mut self) -> Option<(u8, u64)> {
-        while self.ways == 0 {
-            if self.prefetches && self.buckets.chain.is_null() {
-                self.buckets.table.prefetch_ahead_of(self.buckets.index);
-            }
-            let bucket = self.buckets.next()?;
-            (self.bucket, self.ways) = (Some(bucket), bucket.used());
-        }
-        let way = self.ways.trailing_zeros() as usize;
-        self.ways &= self.ways - 1;
-        self.bucket.map(|bucket| (bucket.head[way], bucket.words[way]))
-    }
-}
-
 /// The elements of a table, in no particular order.
 pub struct Elements<'a, E: Element> {
-    words: TaggedWords<'a, E>,
-    elements: PhantomData<&'a E>,
+    buckets: Buckets<'a, E>,
+    /// What is left of the current bucket.
+    rest: Option<BucketElements<'a, E>>,
+}
+
+impl<'a, E: Element> Elements<'a, E> {
+    #[inline]
+    fn next_unread(&mut self) -> Option<UnreadElement<'a, E>> {
+        loop {
+            if let Some(element) = self.rest.as_mut().and_then(Iterator::next) {
+                return Some(element);
+            }
+            if self.buckets.chain.is_none() {
+                prefetch_ahead_of(self.buckets.array, self.buckets.index);
+            }
+            self.rest = Some(self.buckets.next()?.elements());
+        }
+    }
 }
 
 impl<'a, E: Element> Iterator for Elements<'a, E> {
@@ -93,118 +64,67 @@ impl<'a, E: Element> Iterator for Elements<'a, E> {
 
     #[inline]
     fn next(&mut self) -> Option<E::View<'a>> {
-        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-        self.words.next().map(|(_, word)| unsafe { E::view(element_of(word)) })
-    }
-}
-
-/// An element of a table whose memory has not been read yet.
-pub struct UnreadElement<'a, E: Element> {
-    word: u64,
-    table: PhantomData<&'a E>,
-}
-
-impl<'a, E: Element> UnreadElement<'a, E> {
-    pub fn view(self) -> E::View<'a> {
-        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-        unsafe { E::view(element_of(self.word)) }
+        self.next_unread().map(|element| element.view())
     }
 }
 
 impl<E: Element> SlotTable<E> {
     fn buckets(&self) -> Buckets<'_, E> {
-        Buckets { table: self, index: 0, chain: std::ptr::null() }
+        Buckets { array: self.array(), index: 0, chain: None }
     }
 
-    /// The bucket at `index`, wrapped into the array, with its chain; nothing when there is no array.
-    fn chain(&self, index: usize) -> impl Iterator<Item = &Bucket> {
-        let count = self.bucket_count();
-        // SAFETY: the index is wrapped into the array.
-        let first = if count == 0 { std::ptr::null() } else { unsafe { self.buckets.add(index % count) } };
-        Buckets { table: self, index: count, chain: first }
-    }
-
-    pub(super) fn words(&self) -> TaggedWords<'_, E> {
-        TaggedWords { buckets: self.buckets(), bucket: None, ways: 0, prefetches: false }
-    }
-
-    /// The words, for a walk that reads their elements.
-    pub(super) fn prefetched_words(&self) -> TaggedWords<'_, E> {
-        TaggedWords { prefetches: true, ..self.words() }
-    }
-
+    /// The bucket at `index`, wrapped into the array.
     #[inline]
-    fn bucket(&self, index: usize) -> Option<&Bucket> {
-        // SAFETY: by the bucket rule the array has `bucket_count` buckets.
-        (index < self.bucket_count()).then(|| unsafe { &*self.buckets.add(index) })
+    fn bucket(&self, index: usize) -> Option<&Bucket<E>> {
+        self.array().get(self.index_of(index as u64))
     }
 
-    /// Prefetches in three stages, each reading what the one before has loaded: a bucket, its elements, and those of its chain.
-    fn prefetch_ahead_of(&self, index: usize) {
-        if index == 0 {
-            (0..2 * BUCKETS_AHEAD).filter_map(|index| self.bucket(index)).for_each(Bucket::prefetch);
-            (0..BUCKETS_AHEAD).filter_map(|index| self.bucket(index)).for_each(Bucket::prefetch_words);
-        }
-        self.bucket(index + 2 * BUCKETS_AHEAD).inspect(|bucket| bucket.prefetch());
-        self.bucket(index + BUCKETS_AHEAD).inspect(|bucket| bucket.prefetch_words());
-        // SAFETY: by the bucket rule a link is null or leads to a bucket that the table owns.
-        let chained = self.bucket(index + BUCKETS_AHEAD / 2).and_then(|bucket| unsafe { bucket.next().as_ref() });
-        chained.inspect(|bucket| bucket.prefetch_words());
+    /// That bucket with its chain.
+    #[inline]
+    fn chain(&self, index: usize) -> Buckets<'_, E> {
+        Buckets { array: &[], index: 0, chain: self.bucket(index) }
     }
 
     /// Prefetches the bucket at `index`, wrapped into the array.
     #[inline]
     pub fn prefetch_bucket_at(&self, index: usize) {
-        self.bucket(index & usize::from(self.mask)).inspect(|bucket| bucket.prefetch());
+        self.bucket(index).inspect(|bucket| bucket.prefetch());
     }
 
     /// Reads that bucket, and prefetches the one that is chained to it.
     #[inline]
     pub fn prefetch_chained_at(&self, index: usize) {
-        if let Some(bucket) = self.bucket(index & usize::from(self.mask)).filter(|bucket| bucket.is_chained()) {
-            prefetch(bucket.next().cast_const().cast());
-        }
-    }
-
-    /// Prefetches the first two buckets. Neighbouring tables differ in size at random, so this avoids branches.
-    #[inline]
-    pub fn prefetch_first_buckets(&self) {
-        let harmless = std::ptr::from_ref(self).cast::<Bucket>();
-        let first = std::hint::select_unpredictable(self.buckets.is_null(), harmless, self.buckets.cast_const());
-        prefetch(first.cast());
-        prefetch(first.wrapping_add(usize::from(self.mask & 1)).cast());
+        self.bucket(index).and_then(Bucket::next).inspect(|bucket| bucket.prefetch());
     }
 
     /// The elements, in no particular order.
     pub fn iter(&self) -> Elements<'_, E> {
-        Elements { words: self.prefetched_words(), elements: PhantomData }
+        Elements { buckets: self.buckets(), rest: None }
     }
 
     /// Appends the elements to `batch` and prefetches them.
     #[inline]
     pub fn gather<'a>(&'a self, batch: &mut Vec<E::View<'a>>) {
-        for (_, word) in self.words() {
-            prefetch((word & ADDRESS) as *const u8);
-            // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-            batch.push(unsafe { E::view(element_of(word)) });
+        for bucket in self.buckets() {
+            for element in bucket.elements() {
+                element.prefetch();
+                batch.push(element.view());
+            }
         }
     }
 
     /// Gives `with` up to `count` elements from the one with this rank on, and prefetches them. Those before are not read.
     #[inline]
     pub fn prefetch_ranks<'a>(&'a self, mut rank: usize, mut count: usize, mut with: impl FnMut(UnreadElement<'a, E>)) {
-        for bucket in self.buckets() {
-            let mut used = bucket.used();
-            if let Some(rest) = rank.checked_sub(used.count_ones() as usize) {
+        for elements in self.buckets().map(Bucket::elements) {
+            if let Some(rest) = rank.checked_sub(elements.len()) {
                 rank = rest;
                 continue;
             }
-            (0..std::mem::take(&mut rank)).for_each(|_| used &= used - 1);
-            while used != 0 && count > 0 {
-                let word = bucket.words[used.trailing_zeros() as usize];
-                prefetch((word & ADDRESS) as *const u8);
-                with(UnreadElement { word, table: PhantomData });
-                (used, count) = (used & (used - 1), count - 1);
+            for element in elements.skip(std::mem::take(&mut rank)).take(count) {
+                element.prefetch();
+                with(element);
+                count -= 1;
             }
             if count == 0 {
                 return;
@@ -212,65 +132,47 @@ impl<E: Element> SlotTable<E> {
         }
     }
 
-    /// Gives every element to `with` and leaves the table empty. If `with` panics, the remaining elements are leaked.
+    /// Gives every element to `with` and leaves the table empty. If `with` panics, the remaining elements are freed or leaked.
     pub fn drain(&mut self, mut with: impl FnMut(E)) {
         self.drain_hashed(|_, element| with(element));
     }
 
     /// As [`SlotTable::drain`], with the bits of each element's hash that a table uses.
     pub fn drain_hashed(&mut self, mut with: impl FnMut(u64, E)) {
-        let mut old = ManuallyDrop::new(std::mem::take(self));
-        for (tag, word) in old.prefetched_words() {
-            // SAFETY: each word owns its element; it is read once, and `old` is not dropped, not even by a panic.
-            with(hash_with(tag, (word >> 48) as u16), unsafe { E::from_raw(element_of(word)) });
+        let mut array = self.take_array();
+        for index in 0..array.len() {
+            prefetch_ahead_of(&array, index);
+            array[index].drain(&mut with);
         }
-        old.release_buckets();
     }
 
     /// The elements whose tag and hash bits are those of `hash`.
     pub fn scan_hash(&self, hash: u64, mut with: impl FnMut(E::View<'_>)) {
-        for bucket in self.chain(usize::from(hash as u16)) {
-            let matches = bucket.matches(tag_of(hash));
-            for way in (0..WAYS).filter(|way| matches & (1 << way) != 0) {
-                if bucket.words[way] >> 48 == hash & 0xffff {
-                    // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-                    with(unsafe { E::view(element_of(bucket.words[way])) });
-                }
-            }
-        }
+        let candidates = self.chain(hash as usize).flat_map(|bucket| bucket.candidates(hash));
+        candidates.filter(|element| element.low_hash() == hash as u16).for_each(|element| with(element.view()));
     }
 
     /// The first element that `is_wanted`, among those whose hash has the tag and the low bits of `key`.
     pub fn find_near(&self, key: BucketKey, is_wanted: impl Fn(E::View<'_>) -> bool) -> Option<E::View<'_>> {
-        let (tag, low_bits) = (tag_of(key.partial_hash()), key.partial_hash() as usize % BucketKey::LOW_VALUES);
-        let indexes = (low_bits & usize::from(self.mask)..self.bucket_count()).step_by(BucketKey::LOW_VALUES);
-        let words = indexes.flat_map(|index| self.chain(index)).flat_map(|bucket| {
-            let matches = bucket.matches(tag);
-            (0..WAYS).filter(move |way| matches & (1 << way) != 0).map(|way| bucket.words[way])
-        });
-        let candidates = words.filter(|word| (word >> 48) as usize % BucketKey::LOW_VALUES == low_bits);
-        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-        candidates.map(|word| unsafe { E::view(element_of(word)) }).find(|element| is_wanted(*element))
+        let hash = key.partial_hash();
+        let low_bits = hash as usize % BucketKey::LOW_VALUES;
+        let indexes = (self.index_of(low_bits as u64)..self.bucket_count()).step_by(BucketKey::LOW_VALUES);
+        let candidates = indexes.flat_map(|index| self.chain(index)).flat_map(|bucket| bucket.candidates(hash));
+        let near = candidates.filter(|element| usize::from(element.low_hash()) % BucketKey::LOW_VALUES == low_bits);
+        near.map(|element| element.view()).find(|element| is_wanted(*element))
     }
 
     /// The first element that `is_wanted`, in the buckets from `first` on and then in those before.
     pub fn find_from(&self, first: usize, is_wanted: impl Fn(E::View<'_>) -> bool) -> Option<E::View<'_>> {
-        let elements_at = |index| (0..).map_while(move |rank| self.nth_at(index, rank)).map(UnreadElement::view);
-        (first..first + self.bucket_count()).flat_map(elements_at).find(|element| is_wanted(*element))
+        let buckets = (first..first + self.bucket_count()).flat_map(|index| self.chain(index));
+        buckets.flat_map(Bucket::elements).map(|element| element.view()).find(|element| is_wanted(*element))
     }
 
     /// The elements of one group.
     pub fn for_group<'a>(&'a self, group: u32, mut with: impl FnMut(E::View<'a>)) {
-        let first = if self.buckets.is_null() { 0 } else { group as usize & usize::from(self.mask) };
-        for index in (first..self.bucket_count()).step_by(GROUPS as usize) {
-            for bucket in self.chain(index) {
-                for way in (0..WAYS).filter(|way| bucket.used() & (1 << way) != 0) {
-                    if group_of(bucket.words[way] >> 48) == group {
-                        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-                        with(unsafe { E::view(element_of(bucket.words[way])) });
-                    }
-                }
-            }
+        for index in (self.index_of(group.into())..self.bucket_count()).step_by(GROUPS as usize) {
+            let elements = self.chain(index).flat_map(Bucket::elements);
+            elements.filter(|element| group_of(element.low_hash().into()) == group).for_each(|it| with(it.view()));
         }
     }
 
@@ -284,25 +186,19 @@ impl<E: Element> SlotTable<E> {
     where
         E: Clone,
     {
+        let mut elements = self.iter();
         let mut kept = Vec::with_capacity(self.len());
-        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-        kept.extend(self.prefetched_words().filter(|(_, word)| keep(unsafe { E::view(element_of(*word)) })));
+        kept.extend(std::iter::from_fn(|| elements.next_unread()).filter(|element| keep(element.view())));
         let mut copy = if kept.is_empty() { Self::default() } else { Self::with_room(kept.len()) };
-        for (tag, word) in kept {
-            // SAFETY: the word goes on owning the element, which is only read here and never dropped.
-            let element = ManuallyDrop::new(unsafe { E::from_raw(element_of(word)) });
-            // SAFETY: `with_room` has made the buckets, and the new word takes the clone over.
-            unsafe { copy.place(tag, pack(word >> 48, E::clone(&element).into_raw())) };
-            copy.len += 1;
+        for element in kept {
+            copy.place(element.hash(), element.to_owned());
         }
         copy
     }
 
     /// The element that has `rank` others before it in the table's present order.
     pub fn nth(&self, rank: usize) -> Option<E::View<'_>> {
-        nth_of(self.buckets(), rank)
-            // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-            .map(|word| unsafe { E::view(element_of(word)) })
+        nth_of(self.buckets(), rank).map(|element| element.view())
     }
 
     /// As `nth`, among the elements for which `is_counted` holds.
@@ -312,78 +208,50 @@ impl<E: Element> SlotTable<E> {
 
     /// How many elements are in the bucket at `index` (wrapped into the array) and its chain.
     pub fn count_at(&self, index: usize) -> usize {
-        self.chain(index).map(|bucket| bucket.used().count_ones() as usize).sum()
+        self.chain(index).map(|bucket| bucket.elements().len()).sum()
     }
 
     /// Prefetches the element that has `rank` others before it in the bucket at `index` and its chain.
     pub fn nth_at(&self, index: usize, rank: usize) -> Option<UnreadElement<'_, E>> {
-        let word = nth_of(self.chain(index), rank)?;
-        prefetch((word & ADDRESS) as *const u8);
-        Some(UnreadElement { word, table: PhantomData })
+        nth_of(self.chain(index), rank).inspect(UnreadElement::prefetch)
     }
 
     /// One step of a scan: calls `with` for the elements of the bucket that `cursor` names and returns the next cursor, 0 at the
     /// end. The cursor counts in reversed binary, so that a bucket visited stays visited when the table doubles or halves.
     pub fn scan(&self, cursor: u64, mut with: impl FnMut(E::View<'_>)) -> u64 {
-        if self.buckets.is_null() {
-            return 0;
-        }
-        let mask = u64::from(self.mask);
-        for bucket in self.chain((cursor & mask) as usize) {
-            for way in (0..WAYS).filter(|way| bucket.used() & (1 << way) != 0) {
-                // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-                with(unsafe { E::view(element_of(bucket.words[way])) });
-            }
-        }
-        next_cursor(cursor, mask)
+        self.chain(cursor as usize).flat_map(Bucket::elements).for_each(|element| with(element.view()));
+        self.next_cursor(cursor)
     }
-}
 
-/// Counts on in reversed binary.
-#[inline]
-fn next_cursor(cursor: u64, mask: u64) -> u64 {
-    (cursor | !mask).reverse_bits().wrapping_add(1).reverse_bits()
-}
-
-impl<E: Element> SlotTable<E> {
     /// One step of a scan, as [`SlotTable::scan`], in which elements may be changed. It prefetches for the next steps.
     pub fn scan_mut(&mut self, cursor: u64, mut with: impl FnMut(&mut E)) -> u64 {
-        if self.buckets.is_null() {
-            return 0;
-        }
-        let mask = u64::from(self.mask);
-        let next = next_cursor(cursor, mask);
-        self.prefetch_bucket_at(next_cursor(next, mask) as usize);
-        self.chain((cursor & mask) as usize).skip(usize::from(cursor != 0)).for_each(Bucket::prefetch_words);
+        let next = self.next_cursor(cursor);
+        self.prefetch_bucket_at(self.next_cursor(next) as usize);
+        self.chain(cursor as usize).skip(usize::from(cursor != 0)).for_each(Bucket::prefetch_words);
         self.bucket(next as usize).inspect(|bucket| bucket.prefetch_words());
-        // SAFETY: the array is there (checked above), and by the bucket rule the mask keeps the index inside.
-        let mut at = unsafe { self.buckets.add((cursor & mask) as usize) };
-        while !at.is_null() {
-            // SAFETY: a bucket of this table, which is held exclusively.
-            let bucket = unsafe { &mut *at };
-            let used = bucket.used();
-            for way in (0..WAYS).filter(|way| used & (1 << way) != 0) {
-                // SAFETY: the word is used, so it owns an element by the ownership rule.
-                unsafe { change_word(&mut bucket.words[way], &mut with) };
-            }
-            at = bucket.next();
+        let index = self.index_of(cursor);
+        let mut at = self.array_mut().get_mut(index);
+        while let Some(bucket) = at {
+            bucket.change_each(&mut with);
+            at = bucket.next_mut();
         }
         next
     }
+
+    /// Counts on in reversed binary.
+    #[inline]
+    fn next_cursor(&self, cursor: u64) -> u64 {
+        (cursor | !u64::from(self.mask)).reverse_bits().wrapping_add(1).reverse_bits()
+    }
 }
 
-/// The word that has `rank` used ones before it. Whole buckets are counted by their bits.
-fn nth_of<'a>(buckets: impl Iterator<Item = &'a Bucket>, mut rank: usize) -> Option<u64> {
-    for bucket in buckets {
-        let (mut used, count) = (bucket.used(), bucket.used().count_ones() as usize);
-        if rank >= count {
-            rank -= count;
-            continue;
+/// The element that has `rank` others before it. Whole buckets are counted by their bits.
+fn nth_of<E: Element>(buckets: Buckets<'_, E>, mut rank: usize) -> Option<UnreadElement<'_, E>> {
+    for mut elements in buckets.map(Bucket::elements) {
+        match rank.checked_sub(elements.len()) {
+            Some(rest) => rank = rest,
+            None => return elements.nth(rank),
         }
-        for _ in 0..rank {
-            used &= used - 1;
-        }
-        return Some(bucket.words[used.trailing_zeros() as usize]);
     }
     None
 }

@@ -23,11 +23,37 @@ pub fn prefetch(address: *const u8) {
     let _ = address;
 }
 
+/// Begins to bring the line of `item` to this processor, for writing.
+#[inline]
+pub fn prefetch_for_writing<T>(item: &T) {
+    let address = std::ptr::from_ref(item).addr();
+    #[cfg(target_arch = "x86_64")]
+    // SAFETY: a prefetch has no effect but on the caches. The intrinsic would give this form only for chosen processors.
+    unsafe {
+        std::arch::asm!("prefetchw [{}]", in(reg) address, options(nostack, readonly, preserves_flags));
+    }
+    #[cfg(target_arch = "aarch64")]
+    // SAFETY: a prefetch has no effect but on the caches.
+    unsafe {
+        std::arch::asm!("prfm pstl1keep, [{}]", in(reg) address, options(nostack, readonly, preserves_flags));
+    }
+    #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
+    let _ = address;
+}
+
 /// Begins to load all of `items`.
 #[inline]
 pub fn prefetch_slice<T>(items: &[T]) {
+    prefetch_up_to(items, usize::MAX);
+}
+
+/// Begins to load the first `bytes_max` bytes of `items`.
+#[inline]
+pub fn prefetch_up_to<T>(items: &[T], bytes_max: usize) {
     let start = items.as_ptr().cast::<u8>();
-    (0..size_of_val(items)).step_by(CACHE_LINE).for_each(|offset| prefetch(start.wrapping_add(offset)));
+    for offset in (0..size_of_val(items).min(bytes_max)).step_by(CACHE_LINE) {
+        prefetch(start.wrapping_add(offset));
+    }
 }
 
 /// For a B-tree that has grown in the order of its keys: its next nodes mostly follow the one with this item in memory.

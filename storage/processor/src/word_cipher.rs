@@ -1,4 +1,4 @@
-//! AES-128 of one 64-bit word, which hides the state of the key hash (`key_hash.rs`).
+//! AES-128 of one 64-bit word, which hides the state of the key hash (`key_hash.rs` in `storage/values`).
 //!
 //! The `aes` crate is the reference and runs everywhere. Its dispatch costs more than the ten rounds, and this runs for every key of
 //! every request, so x86-64 and arm64 use their instructions directly. All give the same result: a simulator seed is one run on any
@@ -9,7 +9,7 @@ use aes::Aes128Enc;
 use aes::cipher::{BlockCipherEncrypt, KeyInit};
 
 /// AES-128 under one key.
-pub(crate) struct WordCipher {
+pub struct WordCipher {
     #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
     round_keys: Option<native::RoundKeys>,
     portable: Aes128Enc,
@@ -73,6 +73,7 @@ mod native {
         keys
     }
 
+    #[inline]
     #[target_feature(enable = "aes")]
     pub fn encrypt([first, middle @ .., last]: &RoundKeys, word: u64) -> u64 {
         let mut state = _mm_xor_si128(_mm_cvtsi64_si128(word as i64), *first);
@@ -118,6 +119,7 @@ mod native {
     }
 
     /// arm64 adds the key at the beginning of a round, where x86-64 adds it at the end.
+    #[inline]
     #[target_feature(enable = "aes")]
     pub fn encrypt([early @ .., tenth, last]: &RoundKeys, word: u64) -> u64 {
         let mut state = padded(word);
