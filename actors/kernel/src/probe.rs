@@ -1,8 +1,10 @@
 //! Asks the system whether something would work, without doing it.
 
 use crate::os;
+use nix::errno::Errno;
+use nix::fcntl::{AT_FDCWD, AtFlags};
+use nix::unistd::{AccessFlags, faccessat};
 use socket2::{Domain, SockAddr, Socket, Type};
-use std::ffi::CString;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::FileTypeExt;
@@ -55,7 +57,7 @@ pub fn unix_socket(path: &Path, group: Option<&[u8]>) -> io::Result<()> {
 pub fn writable_file(path: &Path) -> io::Result<()> {
     match path.metadata() {
         Ok(found) if found.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
-        Ok(_) => permits(path, libc::W_OK),
+        Ok(_) => permits(path, AccessFlags::W_OK),
         Err(error) if error.kind() == io::ErrorKind::NotFound => writable_folder(folder_of(path)),
         Err(error) => Err(error),
     }
@@ -66,7 +68,7 @@ pub fn writable_folder(path: &Path) -> io::Result<()> {
     if !path.metadata()?.is_dir() {
         return Err(io::ErrorKind::NotADirectory.into());
     }
-    permits(path, libc::W_OK | libc::X_OK)
+    permits(path, AccessFlags::W_OK | AccessFlags::X_OK)
 }
 
 /// Whether the file system at `path` is mounted read-only.
@@ -79,12 +81,9 @@ fn folder_of(path: &Path) -> &Path {
 }
 
 /// A sandbox may forbid the question itself, so only a clear refusal counts.
-#[expect(unsafe_code, reason = "the standard library cannot ask for permissions")]
-fn permits(path: &Path, access: libc::c_int) -> io::Result<()> {
-    let name = CString::new(path.as_os_str().as_encoded_bytes())?;
-    // SAFETY: the pointer is to a C string that outlives the call.
-    match os::checked(unsafe { libc::faccessat(libc::AT_FDCWD, name.as_ptr(), access, libc::AT_EACCESS) }) {
-        Err(error) if matches!(error.raw_os_error(), Some(libc::EACCES | libc::EROFS)) => Err(error),
-        Ok(_) | Err(_) => Ok(()),
+fn permits(path: &Path, access: AccessFlags) -> io::Result<()> {
+    match faccessat(AT_FDCWD, path, access, AtFlags::AT_EACCESS) {
+        Err(error @ (Errno::EACCES | Errno::EROFS)) => Err(error.into()),
+        Ok(()) | Err(_) => Ok(()),
     }
 }

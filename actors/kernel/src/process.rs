@@ -82,6 +82,8 @@ mod source {
 
     use super::{About, CpuTimes};
     use crate::os::figures;
+    use nix::sys::resource::{UsageWho, getrusage};
+    use nix::sys::time::{TimeVal, TimeValLike};
 
     /// Bytes of memory that the process occupies.
     pub fn resident_bytes() -> u64 {
@@ -94,22 +96,15 @@ mod source {
     }
 
     /// User and system seconds of this process or of its children.
-    #[allow(unsafe_code)]
-    fn usage(subject: libc::c_int) -> (f64, f64) {
-        // SAFETY: zeros are a valid `rusage`, and the call writes only to it.
-        let usage = unsafe {
-            let mut usage: libc::rusage = std::mem::zeroed();
-            libc::getrusage(subject, &raw mut usage);
-            usage
-        };
-        let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
-        (seconds(usage.ru_utime), seconds(usage.ru_stime))
+    fn usage(subject: UsageWho) -> (f64, f64) {
+        let seconds = |time: TimeVal| time.num_microseconds() as f64 / 1e6;
+        getrusage(subject).map_or((0.0, 0.0), |usage| (seconds(usage.user_time()), seconds(usage.system_time())))
     }
 
     /// Processor time used so far.
     pub fn cpu_times() -> CpuTimes {
-        let (user, system) = usage(libc::RUSAGE_SELF);
-        let (children_user, children_system) = usage(libc::RUSAGE_CHILDREN);
+        let (user, system) = usage(UsageWho::RUSAGE_SELF);
+        let (children_user, children_system) = usage(UsageWho::RUSAGE_CHILDREN);
         CpuTimes { user, system, children_user, children_system }
     }
 

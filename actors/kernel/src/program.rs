@@ -1,7 +1,10 @@
 //! Running another program in an upgrade: checking its bytes, starting it, and standing in for it.
-#![allow(unsafe_code)]
 
-use crate::os::{checked, programs};
+use crate::os::programs;
+use nix::sys::signal::{SigHandler, SigSet, Signal, kill, killpg, signal};
+use nix::sys::stat::{Mode, umask};
+use nix::unistd::{Pid, geteuid};
+use rustix::process::{WaitOptions, waitpgid};
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject;
 use std::io;
@@ -29,72 +32,56 @@ pub fn is_signed(bytes: &[u8], signature: &[u8], key_pem: &[u8]) -> Option<bool>
 
 /// Whether `user` is root or the user of this process.
 pub fn is_trusted_user(user: u32) -> bool {
-    // SAFETY: the call takes no arguments and cannot fail.
-    user == 0 || user == unsafe { libc::geteuid() }
+    user == 0 || user == geteuid().as_raw()
 }
 
 /// Gives the files that `create` makes all the permissions that it asks for. No other thread may create files meanwhile.
 pub fn without_umask<R>(create: impl FnOnce() -> R) -> R {
-    // SAFETY: the call takes no pointers and cannot fail.
-    let set = |mask| unsafe { libc::umask(mask) };
-    let before = set(0);
+    let before = umask(Mode::empty());
     let created = create();
-    set(before);
+    umask(before);
     created
 }
 
 /// Sends a signal to a child that has not been waited for.
 pub fn signal_child(child: u32, signal: crate::signal::Signal) {
-    let number = if signal == crate::signal::Signal::Interrupt { libc::SIGINT } else { libc::SIGTERM };
-    // SAFETY: the call takes no pointers.
-    unsafe { libc::kill(child.cast_signed(), number) };
+    let signal = if signal == crate::signal::Signal::Interrupt { Signal::SIGINT } else { Signal::SIGTERM };
+    let _ = kill(Pid::from_raw(child.cast_signed()), signal);
 }
 
-extern "C" fn forward(signal: libc::c_int) {
-    // SAFETY: `kill` may be called in a signal handler.
-    unsafe { libc::kill(-FORWARDED_TO.load(Relaxed), signal) };
+extern "C" fn forward(number: libc::c_int) {
+    let _ = killpg(Pid::from_raw(FORWARDED_TO.load(Relaxed)), Signal::try_from(number).ok());
 }
 
-fn mask_stop_signals(how: libc::c_int) {
-    let mut set = std::mem::MaybeUninit::uninit();
-    // SAFETY: `sigemptyset` initialises the set, which outlives the calls.
-    unsafe {
-        libc::sigemptyset(set.as_mut_ptr());
-        libc::sigaddset(set.as_mut_ptr(), libc::SIGTERM);
-        libc::sigaddset(set.as_mut_ptr(), libc::SIGINT);
-        libc::pthread_sigmask(how, set.as_ptr(), std::ptr::null_mut());
-    }
+fn stop_signals() -> SigSet {
+    Signal::SIGTERM | Signal::SIGINT
 }
 
 /// From now on, passes SIGTERM and SIGINT on to a process group, and adopts the orphans of this process's children.
 pub fn stand_in_for(group: u32) {
     assert!(group.cast_signed() > 1, "to kill, smaller numbers mean other sets of processes");
     FORWARDED_TO.store(group.cast_signed(), Relaxed);
-    // SAFETY: the handler only reads an atomic and calls `kill`.
-    unsafe {
-        libc::signal(libc::SIGTERM, forward as *const () as libc::sighandler_t);
-        libc::signal(libc::SIGINT, forward as *const () as libc::sighandler_t);
+    for stop in &stop_signals() {
+        #[expect(unsafe_code, reason = "a handler interrupts any code")]
+        // SAFETY: the handler only reads an atomic and sends a signal.
+        let _ = unsafe { signal(stop, SigHandler::Handler(forward)) };
     }
     programs::adopt_orphans();
-    mask_stop_signals(libc::SIG_UNBLOCK);
+    let _ = stop_signals().thread_unblock();
 }
 
 /// Replaces this process's program. SIGTERM and SIGINT wait for the next [`stand_in_for`]. Returns only if it fails.
 pub fn replace_process(command: &mut Command) -> io::Error {
-    mask_stop_signals(libc::SIG_BLOCK);
+    let _ = stop_signals().thread_block();
     command.exec()
 }
 
 /// Waits until no child is left in a process group. Returns the status of the last one.
 pub fn wait_for_group(group: u32) -> Option<ExitStatus> {
+    let group = rustix::process::Pid::from_raw(group.cast_signed())?;
     let mut last = None;
-    loop {
-        let mut status = 0;
-        // SAFETY: the pointer is to a live integer.
-        match checked(unsafe { libc::waitpid(-group.cast_signed(), &raw mut status, 0) }) {
-            Ok(_) => last = Some(ExitStatus::from_raw(status)),
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(_) => return last,
-        }
+    while let Ok(Some((_, status))) = rustix::io::retry_on_intr(|| waitpgid(group, WaitOptions::empty())) {
+        last = Some(ExitStatus::from_raw(status.as_raw()));
     }
+    last
 }

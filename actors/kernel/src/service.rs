@@ -2,9 +2,11 @@
 //! Only the binary calls these; a simulated node is no process.
 #![allow(unsafe_code)]
 
-use std::ffi::CString;
+use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
+use nix::syslog::Severity;
+use std::ffi::{CString, OsStr};
 use std::io;
-use std::mem::MaybeUninit;
+use std::os::unix::ffi::OsStrExt;
 
 /// Continues in a child with its own session and the standard streams on `/dev/null`; the parent exits with code 0.
 /// Call it before the first thread is started: the child has the calling thread only.
@@ -27,26 +29,16 @@ pub fn ignore_harmless_signals() {
 
 /// Raises the limit of open files to the hard limit, or to `wanted` if that is more and permitted. Returns the limit in force.
 pub fn raise_open_files(wanted: u64) -> io::Result<u64> {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the pointer is to a live `rlimit`.
-    crate::os::checked(unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) })?;
-    let is_granted = |&count: &u64| {
-        let raised = libc::rlimit { rlim_cur: count, rlim_max: count };
-        // SAFETY: the pointer is to a live `rlimit`.
-        count == limit.rlim_cur || unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const raised) } == 0
-    };
-    let counts =
-        [wanted.max(limit.rlim_max), limit.rlim_max].map(|count| count.min(crate::os::figures::open_files_max()));
-    Ok(counts.into_iter().find(is_granted).unwrap_or(limit.rlim_cur))
+    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    let is_granted = |&count: &u64| count == soft || setrlimit(Resource::RLIMIT_NOFILE, count, count).is_ok();
+    let counts = [wanted.max(hard), hard].map(|count| count.min(crate::os::figures::open_files_max()));
+    Ok(counts.into_iter().find(is_granted).unwrap_or(soft))
 }
 
 /// The limit of address space (`ulimit -v`) in bytes, if there is one. This allocates nothing.
 #[must_use]
 pub fn address_space_limit() -> Option<u64> {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the pointer is to a live `rlimit`.
-    let is_known = unsafe { libc::getrlimit(libc::RLIMIT_AS, &raw mut limit) } == 0;
-    (is_known && limit.rlim_cur != libc::RLIM_INFINITY).then_some(limit.rlim_cur)
+    getrlimit(Resource::RLIMIT_AS).ok().map(|(soft, _)| soft).filter(|soft| *soft != RLIM_INFINITY)
 }
 
 /// Makes all threads share one heap of the C library. It reserves 64 MiB of address space for each further one, although the
@@ -61,20 +53,10 @@ pub fn share_c_heap() {
 
 /// The id of the group with this name.
 pub(crate) fn group_id(name: &[u8]) -> io::Result<u32> {
-    // The entry includes the names of all members.
-    const ENTRY_BYTES: usize = 1 << 20;
-    let (text, mut buffer) = (c_string(name), vec![0; ENTRY_BYTES]);
-    let (mut entry, mut found) = (MaybeUninit::uninit(), std::ptr::null_mut());
-    // SAFETY: every pointer is to a live local, and the length is that of the buffer.
-    let error = unsafe {
-        libc::getgrnam_r(text.as_ptr(), entry.as_mut_ptr(), buffer.as_mut_ptr(), buffer.len(), &raw mut found)
-    };
-    // SAFETY: the C library leaves the pointer null, or points it at `entry` after filling that.
-    match unsafe { found.as_ref() } {
-        Some(group) => Ok(group.gr_gid),
-        None if error == 0 => Err(io::Error::new(io::ErrorKind::NotFound, "there is no such group")),
-        None => Err(io::Error::from_raw_os_error(error)),
-    }
+    let group = nix::unistd::Group::from_name(&String::from_utf8_lossy(name))?;
+    group
+        .map(|group| group.gid.as_raw())
+        .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "there is no such group"))
 }
 
 /// Looks up hosts and groups in `/etc` and DNS only. A static binary calls this first: the modules that `nsswitch.conf`
@@ -98,15 +80,13 @@ pub fn open_syslog(ident: &[u8], facility: u8) {
 
 /// Sends one line to syslog.
 pub fn syslog(level: tracing::Level, line: &[u8]) {
-    let priority = match level {
-        tracing::Level::ERROR => libc::LOG_ERR,
-        tracing::Level::WARN => libc::LOG_WARNING,
-        tracing::Level::INFO => libc::LOG_NOTICE,
-        _ => libc::LOG_DEBUG,
+    let severity = match level {
+        tracing::Level::ERROR => Severity::LOG_ERR,
+        tracing::Level::WARN => Severity::LOG_WARNING,
+        tracing::Level::INFO => Severity::LOG_NOTICE,
+        _ => Severity::LOG_DEBUG,
     };
-    let line = c_string(line);
-    // SAFETY: the format takes exactly one C string, which outlives the call.
-    unsafe { libc::syslog(priority, c"%s".as_ptr(), line.as_ptr()) };
+    let _ = nix::syslog::syslog(severity, OsStr::from_bytes(c_string(line).as_bytes()));
 }
 
 fn c_string(bytes: &[u8]) -> CString {

@@ -71,10 +71,11 @@ mod source {
     //! The operating system's clocks.
     #![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
+    use nix::time::ClockId;
     use std::sync::LazyLock;
     use std::time::Duration;
 
-    static START: LazyLock<u64> = LazyLock::new(|| clock_ns(libc::CLOCK_MONOTONIC));
+    static START: LazyLock<u64> = LazyLock::new(|| clock_ns(ClockId::CLOCK_MONOTONIC));
     static COUNTER: LazyLock<CycleCounter> = LazyLock::new(|| {
         let clock = quanta::Clock::new();
         CycleCounter { tick_ns: clock.delta_as_nanos(0, 1 << 32), clock }
@@ -89,31 +90,27 @@ mod source {
     /// Nanoseconds since the process (or the simulation) began. Never goes backwards.
     pub fn monotonic_ns() -> u64 {
         let start = *START;
-        clock_ns(libc::CLOCK_MONOTONIC).saturating_sub(start)
+        clock_ns(ClockId::CLOCK_MONOTONIC).saturating_sub(start)
     }
 
     /// Asks the C library, because rustix finds no vDSO in a static binary and would make a system call each time.
-    #[allow(unsafe_code)]
-    fn read_clock(clock: libc::clockid_t) -> libc::timespec {
-        let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-        // SAFETY: the call writes only to `now`.
-        unsafe { libc::clock_gettime(clock, &raw mut now) };
-        now
+    fn read_clock(clock: ClockId) -> libc::timespec {
+        *clock.now().expect("every system has these clocks").as_ref()
     }
 
-    fn clock_ns(clock: libc::clockid_t) -> u64 {
+    fn clock_ns(clock: ClockId) -> u64 {
         let now = read_clock(clock);
         now.tv_sec.cast_unsigned() * 1_000_000_000 + now.tv_nsec.cast_unsigned()
     }
 
     /// The processor time of the calling thread in nanoseconds. Reading it is a system call.
     pub fn thread_cpu_ns() -> u64 {
-        clock_ns(libc::CLOCK_THREAD_CPUTIME_ID)
+        clock_ns(ClockId::CLOCK_THREAD_CPUTIME_ID)
     }
 
     /// Microseconds since the Unix epoch.
     pub fn wall_us() -> i64 {
-        let now = read_clock(libc::CLOCK_REALTIME);
+        let now = read_clock(ClockId::CLOCK_REALTIME);
         now.tv_sec.saturating_mul(1_000_000).saturating_add(now.tv_nsec / 1000).max(0)
     }
 

@@ -3,8 +3,6 @@
 
 use simurgh_kernel::service;
 use simurgh_protocol::config::Config;
-use std::io::Write;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Mebibytes for the program, the allocator and the background threads of an empty server.
 const BASE_MIB: u64 = 144;
@@ -22,19 +20,4 @@ pub fn refusal(config: &Config) -> Option<String> {
              with ulimit -v, or LimitAS under systemd, or lower threads"
         )
     })
-}
-
-/// Names the limit when an allocation first fails. The process usually ends next, so this allocates nothing.
-#[cold]
-pub fn report_exhaustion() {
-    static IS_REPORTED: AtomicBool = AtomicBool::new(false);
-    if let Some(limit) = service::address_space_limit()
-        && !IS_REPORTED.swap(true, Ordering::Relaxed)
-    {
-        let _ = writeln!(
-            std::io::stderr(),
-            "out of memory under a limit of address space of {} MiB. Raise it with ulimit -v, or LimitAS under systemd, or set maxmemory",
-            limit >> 20
-        );
-    }
 }

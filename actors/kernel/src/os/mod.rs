@@ -16,7 +16,6 @@
 //! | `sockets` | accepting, and flags for sending | several calls in place of one; inherited listeners are refused |
 //!
 //! Syncing a file is not here: on macOS the standard library uses `F_FULLFSYNC`, which also empties the disk's cache.
-#![allow(unsafe_code, reason = "the standard library lacks these calls")]
 #![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
 #[cfg(not(any(target_os = "linux", target_os = "macos")))]
@@ -30,6 +29,7 @@ pub(crate) use system::{affinity, log_ring, pages, ring};
 pub use system::{figures, files, neighbours, programs, secrecy, sockets};
 
 use std::io;
+use std::mem::MaybeUninit;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
@@ -48,6 +48,15 @@ fn needs_linux(feature: &str) -> io::Error {
 /// The numbers of a file's device and inode. Two paths to one file have the same.
 fn identity(path: &Path) -> Option<(u64, u64)> {
     path.metadata().ok().map(|found| (found.dev(), found.ino()))
+}
+
+/// The longest part of `bytes` that begins and ends at the border of a page.
+fn whole_pages(bytes: &mut [MaybeUninit<u8>]) -> &mut [MaybeUninit<u8>] {
+    // A multiple of every size of ordinary pages.
+    const PAGE_BYTES_MAX: usize = 64 << 10;
+    let unaligned = bytes.as_ptr().align_offset(PAGE_BYTES_MAX).min(bytes.len());
+    let length = (bytes.len() - unaligned) / PAGE_BYTES_MAX * PAGE_BYTES_MAX;
+    &mut bytes[unaligned..][..length]
 }
 
 /// The result of a call that returns -1 and sets `errno` when it fails.

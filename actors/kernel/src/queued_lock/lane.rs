@@ -38,16 +38,7 @@ impl Lane {
     /// Begins to bring the lane's cache line to this processor, for writing.
     #[inline]
     pub fn prefetch(&self) {
-        #[cfg(target_arch = "x86_64")]
-        // SAFETY: a prefetch has no effect but on the caches. The intrinsic would give this form only for chosen processors.
-        unsafe {
-            std::arch::asm!("prefetchw [{}]", in(reg) std::ptr::from_ref(self), options(nostack, readonly, preserves_flags));
-        }
-        #[cfg(target_arch = "aarch64")]
-        // SAFETY: a prefetch has no effect but on the caches.
-        unsafe {
-            std::arch::asm!("prfm pstl1keep, [{}]", in(reg) std::ptr::from_ref(self), options(nostack, readonly, preserves_flags));
-        }
+        simurgh_processor::prefetch::prefetch_for_writing(self);
     }
 
     #[inline]

@@ -2,10 +2,12 @@
 
 use crate::process::CpuTimes;
 use crate::processors::ThreadTimes;
+use nix::time::{ClockId, clock_gettime};
 use rustix::thread::{CpuSet, gettid, sched_getaffinity};
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 fn text(path: &str) -> String {
     fs::read_to_string(path).unwrap_or_default()
@@ -43,10 +45,8 @@ pub(crate) fn main_thread_cpu_times() -> CpuTimes {
     const USER: libc::clockid_t = 5;
     let thread = !std::process::id().cast_signed() << 3;
     let [user, total] = [USER, TOTAL].map(|clock| {
-        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-        // SAFETY: the call writes only to `time`.
-        unsafe { libc::clock_gettime(thread | clock, &raw mut time) };
-        time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
+        let time = clock_gettime(ClockId::from_raw(thread | clock));
+        time.map_or(0.0, |time| Duration::from(time).as_secs_f64())
     });
     CpuTimes { user, system: (total - user).max(0.0), ..CpuTimes::default() }
 }

@@ -1,13 +1,13 @@
 //! The pages of this process's memory. Nothing here allocates.
 
+use nix::unistd::{SysconfVar, sysconf};
 use rustix::mm::{Advice, madvise};
 use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
 use std::mem::MaybeUninit;
 
 /// The size of an ordinary page.
 pub fn page_bytes() -> u64 {
-    // SAFETY: the call takes no pointer and changes nothing.
-    u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap_or(0)
+    sysconf(SysconfVar::PAGE_SIZE).ok().flatten().map_or(0, |bytes| bytes as u64)
 }
 
 /// Whether a huge page is too large for the allocator. On arm64 it has 32 MiB if pages have 16 KiB, and 512 MiB if they have 64 KiB.
@@ -25,11 +25,10 @@ pub fn resume_huge_pages() -> bool {
     disable_transparent_huge_pages(false).is_ok()
 }
 
-/// Gives pages back to the system. Their contents are lost. If the system refuses, only time is lost.
-///
-/// # Safety
-/// `pages` must begin and end at the border of a page.
-pub unsafe fn discard(pages: &mut [MaybeUninit<u8>]) {
+/// Gives the pages of `bytes` back to the system, but for those at its edges. Their contents are lost.
+#[expect(unsafe_code, reason = "the standard library cannot give pages back")]
+pub fn discard(bytes: &mut [MaybeUninit<u8>]) {
+    let pages = crate::os::whole_pages(bytes);
     // SAFETY: these are whole pages of an exclusive slice that may hold any bytes, and they stay mapped.
     let _ = unsafe { madvise(pages.as_mut_ptr().cast(), pages.len(), Advice::LinuxDontNeed) };
 }

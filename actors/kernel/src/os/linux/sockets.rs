@@ -36,6 +36,7 @@ impl Acceptor {
         }
     }
 
+    #[expect(unsafe_code, reason = "the event loop knows a descriptor only by number")]
     fn open(&self, listener: &Socket) -> io::Result<&AsyncFd<Socket>> {
         if let Some(opened) = self.0.get() {
             return Ok(opened);

@@ -1,4 +1,5 @@
 //! What `sysctl` and libproc know of this process and its machine.
+#![allow(unsafe_code, reason = "no safe crate has these calls")]
 
 use crate::process::CpuTimes;
 use crate::processors::ThreadTimes;

@@ -1,4 +1,5 @@
 //! Other processes, as libproc shows them. It does not show those of other users (except to root), containers or hosts.
+#![allow(unsafe_code, reason = "no safe crate has these calls")]
 
 use super::figures::process_info;
 use crate::os::identity;

@@ -15,11 +15,10 @@ pub fn resume_huge_pages() -> bool {
     true
 }
 
-/// Lets the system take pages back. Their contents are lost. If the system refuses, only time is lost.
-///
-/// # Safety
-/// `pages` must begin and end at the border of a page.
-pub unsafe fn discard(pages: &mut [MaybeUninit<u8>]) {
+/// Lets the system take the pages of `bytes` back, but for those at its edges. Their contents are lost.
+#[expect(unsafe_code, reason = "the standard library cannot give pages back")]
+pub fn discard(bytes: &mut [MaybeUninit<u8>]) {
+    let pages = crate::os::whole_pages(bytes);
     // SAFETY: these are whole pages of an exclusive slice that may hold any bytes, and they stay mapped.
     unsafe { libc::madvise(pages.as_mut_ptr().cast(), pages.len(), libc::MADV_FREE) };
 }

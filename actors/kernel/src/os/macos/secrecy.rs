@@ -1,6 +1,7 @@
 //! Keeps secrets out of what the operating system shows of this process: its command line and its core dumps.
+#![allow(unsafe_code, reason = "no safe crate has these calls")]
 
-use crate::os::checked;
+use nix::sys::resource::{Resource, setrlimit};
 use std::io;
 use std::os::unix::ffi::OsStringExt;
 
@@ -21,7 +22,5 @@ pub fn edit_command_line(edit: impl FnOnce(&mut [u8])) -> io::Result<()> {
 
 /// Switches core dumps off, because macOS cannot leave heap and stacks out of them.
 pub fn exclude_memory_from_core_dumps() -> io::Result<()> {
-    let nothing = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the pointer is to a live `rlimit`.
-    checked(unsafe { libc::setrlimit(libc::RLIMIT_CORE, &raw const nothing) }).map(drop)
+    Ok(setrlimit(Resource::RLIMIT_CORE, 0, 0)?)
 }

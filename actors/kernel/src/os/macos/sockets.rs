@@ -1,4 +1,5 @@
 //! Accepting connections, and the flags for sending and receiving.
+#![allow(unsafe_code, reason = "no safe crate has these calls")]
 
 use crate::lock::Lock;
 use crate::os::{checked, needs_linux};

@@ -1,0 +1,130 @@
+//! Reads jemalloc's statistics and sets its controls.
+#![allow(unsafe_code)]
+
+use crate::ffi;
+use simurgh_kernel::os::IS_LINUX;
+use std::ffi::{CStr, c_char, c_void};
+use std::io;
+use std::ptr::null_mut;
+use std::sync::LazyLock;
+
+/// The first two cores use the arenas that exist from the start. If jemalloc refuses a further one, the thread keeps the arena that it has.
+pub fn use_arena(core: usize) {
+    let mut arena = core as u32;
+    let mut length = size_of_val(&arena);
+    // SAFETY: both controls have the type `unsigned`.
+    unsafe {
+        if core < 2
+            || ffi::mallctl(c"arenas.create".as_ptr(), (&raw mut arena).cast(), &raw mut length, null_mut(), 0) == 0
+        {
+            let _ = write(c"thread.arena", arena);
+        }
+    }
+}
+
+/// Reads a control of the type `size_t`. Returns 0 if there is none of this name.
+pub fn read_size(name: &CStr) -> usize {
+    let mut value = 0_usize;
+    let mut length = size_of_val(&value);
+    // SAFETY: jemalloc writes at most `length` bytes.
+    unsafe { ffi::mallctl(name.as_ptr(), (&raw mut value).cast(), &raw mut length, null_mut(), 0) };
+    value
+}
+
+/// Sets a control.
+///
+/// # Safety
+/// The control has the type `T`.
+unsafe fn write<T>(name: &CStr, mut value: T) -> io::Result<()> {
+    // SAFETY: the pointer has the length that goes with it.
+    match unsafe { ffi::mallctl(name.as_ptr(), null_mut(), null_mut(), (&raw mut value).cast(), size_of::<T>()) } {
+        0 => Ok(()),
+        code => Err(io::Error::from_raw_os_error(code)),
+    }
+}
+
+/// Brings the statistics up to date.
+pub fn refresh_statistics() {
+    // SAFETY: this control has the type `uint64_t`, and any value will do.
+    let _ = unsafe { write(c"epoch", 1_u64) };
+}
+
+/// Starts the thread that gives freed pages back. Without it, that happens only during later allocations. macOS has none.
+pub fn start_background_thread() -> io::Result<()> {
+    // SAFETY: this control has the type `bool`.
+    if IS_LINUX { unsafe { write(c"background_thread", true) } } else { Ok(()) }
+}
+
+/// The statistics as jemalloc prints them.
+pub fn report() -> String {
+    unsafe extern "C" fn append(report: *mut c_void, text: *const c_char) {
+        // SAFETY: jemalloc passes the string below, and a C string.
+        unsafe { (*report.cast::<String>()).push_str(&CStr::from_ptr(text).to_string_lossy()) }
+    }
+    let mut report = String::new();
+    // SAFETY: `append` is called only before this returns.
+    unsafe { ffi::malloc_stats_print(append, (&raw mut report).cast(), c"".as_ptr()) };
+    report
+}
+
+/// Gives all unused pages back to the system.
+pub fn purge() {
+    // SAFETY: this control reads and writes nothing. Arena 4096 stands for all arenas.
+    unsafe { ffi::mallctl(c"arena.4096.purge".as_ptr(), null_mut(), null_mut(), null_mut(), 0) };
+}
+
+/// What jemalloc says of the slab around an address, and of all slabs of its size class.
+#[derive(Default)]
+#[repr(C)]
+struct Utilization {
+    /// The slab that the next allocations come from.
+    current: usize,
+    free: usize,
+    regions: usize,
+    slab_bytes: usize,
+    free_of_class: usize,
+    regions_of_class: usize,
+}
+
+/// The numbers of a control's name, which save looking it up each time.
+struct Control([usize; 3], usize);
+
+impl Control {
+    fn named(name: &CStr) -> Self {
+        let mut control = Self([0; 3], 3);
+        // SAFETY: the array has as many places as the length says.
+        unsafe { ffi::mallctlnametomib(name.as_ptr(), control.0.as_mut_ptr(), &raw mut control.1) };
+        control
+    }
+
+    /// # Safety
+    /// The control answers this address with a `T`.
+    unsafe fn ask<T: Default>(&self, mut address: *const u8) -> Option<T> {
+        let (mut answer, mut length) = (T::default(), size_of::<T>());
+        let (question, into) = ((&raw mut address).cast(), (&raw mut answer).cast());
+        // SAFETY: both pointers have the lengths that go with them.
+        let status =
+            unsafe { ffi::mallctlbymib(self.0.as_ptr(), self.1, into, &raw mut length, question, size_of::<usize>()) };
+        (status == 0).then_some(answer)
+    }
+}
+
+/// A slab is emptied unless it is clearly fuller than the average of its class, or is the one that is being filled.
+pub fn is_sparse(address: *const u8) -> bool {
+    static CONTROLS: LazyLock<[Control; 2]> =
+        LazyLock::new(|| [c"arenas.lookup", c"experimental.utilization.query"].map(Control::named));
+    let [arena, utilization] = &*CONTROLS;
+    // SAFETY: the first control takes any address, and fails for one that is not jemalloc's. The second needs one that is.
+    let found = unsafe { arena.ask::<u32>(address).and_then(|_| utilization.ask::<Utilization>(address)) };
+    found.is_some_and(|it| {
+        let is_current = (it.current..it.current + it.slab_bytes).contains(&address.addr());
+        let (used, used_of_class) = (it.regions - it.free, it.regions_of_class.saturating_sub(it.free_of_class));
+        it.free > 0 && !is_current && 8 * used * it.regions_of_class <= 9 * used_of_class * it.regions
+    })
+}
+
+/// Switches the calling thread's cache on or off.
+pub fn use_thread_cache(is_used: bool) {
+    // SAFETY: this control has the type `bool`.
+    let _ = unsafe { write(c"thread.tcache.enabled", is_used) };
+}
