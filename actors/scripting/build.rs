@@ -17,7 +17,7 @@ fn main() {
     unsafe {
         env::set_var("CFLAGS", flags);
     }
-    let lua = lua_src::Build::new().build(lua_src::Lua51);
+    let lua = lua_src::Build::new().debug(cfg!(feature = "api-checks")).build(lua_src::Lua51);
     println!("cargo::rustc-link-search=native={}", lua.lib_dir().display());
     for library in lua.libs() {
         // The linker meets this library before mlua, so it cannot yet know which parts mlua calls.

@@ -256,7 +256,7 @@ def code(plan: Plan) -> Iterator[Stage]:
     fuzz = f"tests/fuzz/run {plan.amount(3, 1200)} {plan.seed}"
     yield computing("fuzz", fuzz, needs=("build", "oracles", "build-tests"), about="fuzz")
     yield step("api-docs", "RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --keep-going")
-    wasm = "cargo test --locked -p simurgh-scripting --features wasm --lib"
+    wasm = "cargo test --locked -p simurgh-scripting --features wasm,api-checks --lib"
     yield computing("wasm-units", wasm, about="actors/scripting/")
     yield computing("plugin-sources", "plugins/build --check", needs=("build-tests",), about="plugins/")
 

@@ -2,8 +2,8 @@
 
 use super::EngineShared;
 use super::meter::{self, BYTES_PER_STEP};
+use super::native::arity::count_arguments;
 use super::native::call::{self, NO_ARGUMENT, NOT_WORDS};
-use super::native::guard::count_arguments;
 use super::number::format_g;
 use super::raise::{command_error, error_table};
 use crate::{LogLevel, sha1_hex};

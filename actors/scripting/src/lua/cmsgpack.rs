@@ -4,8 +4,9 @@
 use super::arguments::{first_text, int, is_omitted};
 use super::memory::{CODEC_BUFFER_BYTES, REFERENCES_MAX, RESULTS_MAX};
 use super::meter::{self, OutputMeter};
-use super::native::guard::count_arguments;
-use super::native::values::{self, Builder, TableRef, ValueRef};
+use super::native::arity::count_arguments;
+use super::native::builder::{self, Builder};
+use super::native::values::{self, TableRef, ValueRef};
 use super::raise::{CodecError, bad_argument, fault};
 use mlua::{Lua, MultiValue, Table, Value, Variadic};
 
@@ -168,7 +169,7 @@ fn read(lua: &Lua, args: &MultiValue, function: &str, limit: Option<i64>, offset
         limit.filter(|limit| *limit > 0).map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
     let mut reader = MsgpackReader { bytes: &bytes, at: start, held: 0 };
     // SAFETY: the reader and its methods own nothing that needs dropping, and a refusal ends the parse.
-    let built = unsafe { values::build(lua, |out| reader.values(most, out)) }?;
+    let built = unsafe { builder::build(lua, |out| reader.values(most, out)) }?;
     meter::spend(lua, reader.at - start)?;
     let mut values: MultiValue = built.map_err(|refusal| refusal.into_error(lua))?;
     if limit.is_some_and(|limit| limit > 0) {

@@ -6,7 +6,7 @@
 
 use super::api::{self, text_of};
 use super::memory::Budget;
-use super::native::guard::count_arguments;
+use super::native::arity::count_arguments;
 use super::raise::command_error;
 use super::{EngineShared, LuaEngine, plugin};
 use crate::library::{Function as Registered, Library, is_name};

@@ -172,7 +172,7 @@ impl LuaEngine {
         known.raw_set("cmsgpack", cmsgpack::table(&lua)?)?;
         known.raw_set("os", clock(&lua, &shared)?)?;
         random::add(&lua, &shared, &known)?;
-        native::guard::count_arguments(&lua, &known)?;
+        native::arity::count_arguments(&lua, &known)?;
         native::guard::limit_repetition(&lua, &shared)?;
         native::strings::replace_matching(&lua, &shared)?;
         native::metered::wrap_library(&lua, &shared)?;

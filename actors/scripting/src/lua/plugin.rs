@@ -4,7 +4,7 @@ use super::EngineShared;
 use super::api::text_of;
 use super::library::read_flags;
 use super::meter::{self, BYTES_PER_STEP, STEPS_PER_VALUE};
-use super::native::guard::count_arguments;
+use super::native::arity::count_arguments;
 use super::raise::command_error;
 use crate::ScriptFlags;
 use crate::library::Function as Registered;

@@ -1,7 +1,8 @@
 //! `struct`: values to and from the bytes of C structures (the library of Roberto Ierusalimschy, in Redis's version).
 
 use super::meter::{BYTES_PER_STEP, STEPS_PER_VALUE};
-use super::native::direct::{Direct, DirectCall, JoinedText};
+use super::native::direct::Direct;
+use super::native::frame::{Frame, JoinedText};
 use std::ffi::CStr;
 
 /// The largest integer that is packed, in bytes.
@@ -31,13 +32,13 @@ struct StructItem {
 
 impl<'a> StructFormat<'a> {
     /// The format in argument 1, up to its first zero byte.
-    fn of(call: &DirectCall<'a>) -> Self {
+    fn of(call: &Frame<'a>) -> Self {
         let text = call.text(1).split(|byte| *byte == 0).next().unwrap_or_default();
         call.spend(text.len());
         Self { text, ignores_unknown: false, is_little: cfg!(target_endian = "little"), align: 1 }
     }
 
-    fn number(&mut self, call: &DirectCall<'_>, default: usize) -> usize {
+    fn number(&mut self, call: &Frame<'_>, default: usize) -> usize {
         let (digits, rest) = self.text.split_at(self.text.iter().take_while(|byte| byte.is_ascii_digit()).count());
         self.text = rest;
         let append =
@@ -47,7 +48,7 @@ impl<'a> StructFormat<'a> {
     }
 
     /// The next item, at `position` of the structure; options between are obeyed.
-    fn next(&mut self, call: &DirectCall<'_>, position: usize) -> Option<StructItem> {
+    fn next(&mut self, call: &Frame<'_>, position: usize) -> Option<StructItem> {
         loop {
             let letter = *self.text.split_off_first()?;
             let size = match letter {
@@ -70,7 +71,7 @@ impl<'a> StructFormat<'a> {
         }
     }
 
-    fn option(&mut self, call: &DirectCall<'_>, letter: u8) {
+    fn option(&mut self, call: &Frame<'_>, letter: u8) {
         match letter {
             b' ' => {}
             b'<' => self.is_little = true,
@@ -115,12 +116,12 @@ impl<'a> StructFormat<'a> {
     }
 }
 
-fn pack(call: &mut DirectCall<'_>) {
+fn pack(call: &mut Frame<'_>) {
     let format = StructFormat::of(call);
     call.push_joined(|call, out| write_items(call, format, out));
 }
 
-fn write_items(call: &DirectCall<'_>, mut format: StructFormat<'_>, out: &mut JoinedText) {
+fn write_items(call: &Frame<'_>, mut format: StructFormat<'_>, out: &mut JoinedText) {
     let mut index = 2;
     while let Some(item) = format.next(call, out.length) {
         let zeros = item.padding + usize::from(item.letter == b'x');
@@ -164,7 +165,7 @@ fn length_of(number: f64) -> usize {
     if number <= -1.0 { usize::MAX } else { number as usize }
 }
 
-fn unpack(call: &mut DirectCall<'_>) {
+fn unpack(call: &mut Frame<'_>) {
     let mut format = StructFormat::of(call);
     let data = call.text(2);
     let start = if call.is_omitted(3) { 1.0 } else { call.number(3) };
@@ -176,7 +177,9 @@ fn unpack(call: &mut DirectCall<'_>) {
     while let Some(mut item) = format.next(call, at) {
         at = at.saturating_add(item.padding);
         if item.letter == b'c' && item.size == 0 {
-            let Some(size) = call.pop_number() else { call.fail(format_args!("format 'c0' needs a previous size")) };
+            let Some(size) = call.results.pop_number() else {
+                call.fail(format_args!("format 'c0' needs a previous size"))
+            };
             item.size = length_of(size);
         }
         let Some((bytes, rest)) = data.get(at..).and_then(|rest| rest.split_at_checked(item.size)) else {
@@ -185,23 +188,23 @@ fn unpack(call: &mut DirectCall<'_>) {
         at += item.size;
         match item.letter {
             b'x' => {}
-            b'c' => call.push_text(bytes),
+            b'c' => call.results.push_text(bytes),
             b's' => {
                 let Some(length) = memchr::memchr(0, rest) else {
                     call.fail(format_args!("unfinished string in data"))
                 };
-                call.push_text(&rest[..length]);
+                call.results.push_text(&rest[..length]);
                 at += length + 1;
             }
-            b'f' => call.push_number(f32::from_bits(format.read(bytes) as u32).into()),
-            b'd' => call.push_number(f64::from_bits(format.read(bytes))),
-            letter => call.push_number(integer(format.read(bytes), item.size, letter.is_ascii_lowercase())),
+            b'f' => call.results.push_number(f32::from_bits(format.read(bytes) as u32).into()),
+            b'd' => call.results.push_number(f64::from_bits(format.read(bytes))),
+            letter => call.results.push_number(integer(format.read(bytes), item.size, letter.is_ascii_lowercase())),
         }
     }
-    call.push_number(at.saturating_add(1) as f64);
+    call.results.push_number(at.saturating_add(1) as f64);
 }
 
-fn size(call: &mut DirectCall<'_>) {
+fn size(call: &mut Frame<'_>) {
     let mut format = StructFormat { ignores_unknown: true, ..StructFormat::of(call) };
     let mut position = 0_usize;
     while let Some(item) = format.next(call, position) {
@@ -211,5 +214,5 @@ fn size(call: &mut DirectCall<'_>) {
             _ => position = position.saturating_add(item.padding).saturating_add(item.size),
         }
     }
-    call.push_number(position as f64);
+    call.results.push_number(position as f64);
 }

@@ -1,6 +1,6 @@
 //! Decodes JSON, nested up to `decode_max_depth`. Error texts and offsets match lua-cjson's.
 
-use super::super::native::values::{self, Builder};
+use super::super::native::builder::{self, Builder};
 use super::super::number::read_f64;
 use super::super::raise::{CodecError, fault};
 use super::{DEPTH_MAX, JsonSettings};
@@ -15,7 +15,7 @@ pub(super) fn decode(lua: &Lua, text: &[u8], settings: &JsonSettings) -> mlua::R
     }
     let mut reader = JsonReader { text, at: 0, settings, depth: 0, string: Vec::with_capacity(CODEC_BUFFER_BYTES) };
     // SAFETY: the reader's buffer is owned here. Its methods hold only tokens, which are `Copy`, and a refusal ends the parse.
-    unsafe { values::build(lua, |out| reader.document(out)) }?.map_err(|refusal| refusal.into_error(lua))
+    unsafe { builder::build(lua, |out| reader.document(out)) }?.map_err(|refusal| refusal.into_error(lua))
 }
 
 #[derive(Clone, Copy)]

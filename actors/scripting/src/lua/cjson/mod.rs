@@ -4,7 +4,7 @@ mod decode;
 mod encode;
 
 use super::arguments::{first_text, is_omitted, whole};
-use super::native::guard::count_arguments;
+use super::native::arity::count_arguments;
 use super::raise::bad_argument;
 use mlua::IntoLuaMulti;
 use mlua::{Lua, MultiValue, Table, Value};

@@ -2,12 +2,10 @@
 
 use super::super::EngineShared;
 use super::super::number::push_argument;
-use super::{end_run, function, push_error, push_field, read};
+use super::frame::{Ending, Frame, entry};
+use super::read::{ReplyRead, push_error, push_field, read};
+use super::values::ValueRef;
 use crate::{CallError, Host};
-use mlua::ffi::{
-    LUA_TNUMBER, LUA_TSTRING, lua_State, lua_error, lua_gettop, lua_settop, lua_toboolean, lua_tolstring, lua_tonumber,
-    lua_touserdata, lua_type, lua_upvalueindex,
-};
 use mlua::{Function, Lua};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::Range;
@@ -15,7 +13,6 @@ use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN};
 use simurgh_protocol::{Args, Reply};
 use std::ffi::c_int;
 use std::rc::Rc;
-use std::slice;
 use std::sync::Arc;
 
 const INSIDE_ITSELF: &[u8] = b"ERR redis.call inside of itself";
@@ -44,37 +41,25 @@ pub(in super::super) struct Request {
 }
 
 impl Request {
-    /// Takes the arguments of the running function.
-    ///
-    /// # Safety
-    /// `state` runs a function. Nothing raises.
-    unsafe fn fill(&mut self, state: *mut lua_State, bytes_max: usize) -> Result<(), &'static str> {
+    /// Takes the arguments of the running function. Nothing raises.
+    fn fill(&mut self, frame: &mut Frame<'_>, bytes_max: usize) -> Result<(), &'static str> {
         self.buffer.clear();
         self.ranges.clear();
-        // SAFETY: these only read the stack.
-        let count = unsafe { lua_gettop(state) };
-        if count == 0 {
+        if frame.arguments() == 0 {
             return Err(NO_ARGUMENT);
         }
-        for index in 1..=count {
+        for index in 1..=frame.arguments() {
             let start = self.buffer.len();
-            // SAFETY: the index is at most `count`, so it names an argument; looking at it does not raise.
-            match unsafe { lua_type(state, index) } {
-                LUA_TSTRING => {
-                    let mut length = 0;
-                    // SAFETY: a string is not converted, so nothing is allocated. It stays on the stack while its bytes
-                    // are read.
-                    let text =
-                        unsafe { slice::from_raw_parts(lua_tolstring(state, index, &mut length).cast(), length) };
-                    if self.buffer.len() + text.len() > bytes_max {
-                        return Err(TOO_LONG);
-                    }
+            match frame.value(index) {
+                ValueRef::Text(text) if start + text.len() > bytes_max => return Err(TOO_LONG),
+                ValueRef::Text(text) => {
                     self.buffer.reserve(text.len() + OPTION_BYTES);
                     self.buffer.extend_from_slice(text);
                 }
-                // SAFETY: the index is at most `count`, so it names an argument; looking at it does not raise.
-                LUA_TNUMBER => push_argument(&mut self.buffer, unsafe { lua_tonumber(state, index) }),
-                _ => return Err(NOT_WORDS),
+                ValueRef::Number(number) => push_argument(&mut self.buffer, number),
+                ValueRef::Nil | ValueRef::Null | ValueRef::Boolean(_) | ValueRef::Table(_) | ValueRef::Other(_) => {
+                    return Err(NOT_WORDS);
+                }
             }
             let length = u32::try_from(self.buffer.len() - start);
             let (Ok(start), Ok(length)) = (u32::try_from(start), length) else { return Err(NOT_WORDS) };
@@ -127,53 +112,47 @@ enum CallOutcome {
 
 /// `redis.call` and `redis.pcall`.
 pub(in super::super) fn functions(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<(Function, Function)> {
-    // SAFETY: `call` expects these upvalues, and checks the types of its arguments.
-    unsafe { Ok((function(lua, shared, true, call)?, function(lua, shared, false, call)?)) }
+    let raising = entry!(|frame| call(frame, Ending::Error)).function(lua, shared, None, None)?;
+    let returning = entry!(|frame| call(frame, Ending::Results)).function(lua, shared, None, None)?;
+    Ok((raising, returning))
 }
 
-/// Calls a command; the upvalues are a [`EngineShared`], and whether errors are raised. Raises.
-unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
-    // SAFETY: `function` has made the first upvalue point to a `EngineShared` that the third keeps alive. The
-    // answer changes only in `ask`, so it stands still while it is read. The rest is by the contract.
-    unsafe {
-        let shared = &*lua_touserdata(state, lua_upvalueindex(1)).cast::<EngineShared>();
-        let raises = lua_toboolean(state, lua_upvalueindex(2)) != 0;
-        let outcome = ask(state, shared);
-        lua_settop(state, 0);
-        let answer = &*shared.answer.as_ptr();
-        let text = match outcome {
-            CallOutcome::Answered => match read::read(state, answer, shared.protocol.get()) {
-                read::ReplyRead::Value => {
-                    shared.slices.fit(state);
-                    return 1;
-                }
-                read::ReplyRead::Error(text) => text,
-                read::ReplyRead::Nothing => UNREADABLE,
-            },
-            CallOutcome::Refused | CallOutcome::Misused => answer.bytes(),
-            CallOutcome::Inside => INSIDE_ITSELF,
-            CallOutcome::Ends => end_run(state),
-        };
-        match outcome {
-            CallOutcome::Answered | CallOutcome::Refused => push_error(state, text),
-            CallOutcome::Misused | CallOutcome::Inside | CallOutcome::Ends => push_field(state, b"err", text),
-        }
-        if raises { lua_error(state) } else { 1 }
+/// Calls a command. After an error, the function ends with `on_error`.
+fn call(frame: &mut Frame<'_>, on_error: Ending) -> Ending {
+    let shared = frame.shared();
+    let outcome = ask(frame, shared);
+    #[expect(unsafe_code, reason = "an error would jump over the guard of a borrow")]
+    // SAFETY: the answer changes only in `ask`, so it stands still while it is read.
+    let answer = unsafe { &*shared.answer.as_ptr() };
+    let text = match outcome {
+        CallOutcome::Answered => match read(&mut frame.results, answer, shared.protocol.get()) {
+            ReplyRead::Value => {
+                frame.fit_slice();
+                return Ending::Results;
+            }
+            ReplyRead::Error(text) => text,
+            ReplyRead::Nothing => UNREADABLE,
+        },
+        CallOutcome::Refused | CallOutcome::Misused => answer.bytes(),
+        CallOutcome::Inside => INSIDE_ITSELF,
+        CallOutcome::Ends => frame.call().end_run(),
+    };
+    frame.results.pop(c_int::MAX);
+    match outcome {
+        CallOutcome::Answered | CallOutcome::Refused => push_error(&mut frame.results, text),
+        CallOutcome::Misused | CallOutcome::Inside | CallOutcome::Ends => push_field(&mut frame.results, b"err", text),
     }
+    on_error
 }
 
 /// Sends the arguments to the server and keeps its answer. Does not raise, and a panic ends the process: it would not find its way
 /// through the interpreter.
-///
-/// # Safety
-/// `state` runs a function.
-unsafe extern "C" fn ask(state: *mut lua_State, shared: &EngineShared) -> CallOutcome {
+extern "C" fn ask(frame: &mut Frame<'_>, shared: &EngineShared) -> CallOutcome {
     let (Ok(mut request), Ok(mut answer)) = (shared.request.try_borrow_mut(), shared.answer.try_borrow_mut()) else {
         return CallOutcome::Inside;
     };
     answer.truncate(0);
-    // SAFETY: `fill` needs a state that runs a function, which the caller passes.
-    if let Err(text) = unsafe { request.fill(state, shared.output_max()) } {
+    if let Err(text) = request.fill(frame, shared.output_max()) {
         answer.buffer().extend_from_slice(text.as_bytes());
         return CallOutcome::Misused;
     }

@@ -1,11 +1,8 @@
 //! Converts replies to Lua values (<https://redis.io/docs/latest/develop/programmability/lua-api/>, "Data type
 //! conversion").
 
-use super::{push_bytes, push_error, push_field};
-use mlua::ffi::{
-    lua_State, lua_checkstack, lua_createtable, lua_insert, lua_pop, lua_pushboolean, lua_pushnil, lua_pushnumber,
-    lua_rawset, lua_rawseti_,
-};
+use super::super::raise::OF_COMMAND;
+use super::builder::Builder;
 use simurgh_protocol::Reply;
 use simurgh_protocol::number::{parse_f64, parse_i64};
 use simurgh_protocol::resp::Protocol;
@@ -25,14 +22,13 @@ pub(super) enum ReplyRead<'a> {
 }
 
 /// Pushes a reply as the script sees it. Raises.
-pub(super) unsafe fn read(state: *mut lua_State, reply: &Reply, protocol: Protocol) -> ReplyRead<'_> {
+pub(super) fn read<'a>(out: &mut Builder<'_>, reply: &'a Reply, protocol: Protocol) -> ReplyRead<'a> {
     let bytes = reply.bytes();
     let mut reader = ReplyReader { reply, bytes, at: 0, protocol };
     if matches!(bytes.first(), Some(b'-' | b'!')) {
         return reader.error().map_or(ReplyRead::Nothing, ReplyRead::Error);
     }
-    // SAFETY: `call` is in a protected call with an empty stack, and the reader has nothing to drop.
-    match unsafe { reader.push(state, 0) } {
+    match reader.push(out, 0) {
         Some(()) => ReplyRead::Value,
         None => ReplyRead::Nothing,
     }
@@ -77,90 +73,72 @@ impl<'a> ReplyReader<'a> {
     }
 
     /// Pushes one value. Raises.
-    unsafe fn push(&mut self, state: *mut lua_State, depth: usize) -> Option<()> {
-        let kind = *self.bytes.get(self.at)?;
-        // SAFETY: by the contract; each of these pushes one value and uses four places at most, which are there for the outermost.
-        unsafe {
-            if depth > 0 && (depth > DEPTH_MAX || lua_checkstack(state, 8) == 0) {
-                return None;
-            }
-            if matches!(kind, b'-' | b'!') {
-                push_error(state, self.error()?);
-                return Some(());
-            }
-            self.at += 1;
-            match kind {
-                b':' => lua_pushnumber(state, self.number()? as f64),
-                b'$' => match self.string()? {
-                    Some(text) => push_bytes(state, text),
-                    None => self.push_null(state),
-                },
-                b'+' => push_field(state, b"ok", self.line()?),
-                b'(' => push_field(state, b"big_number", self.line()?),
-                b'#' => lua_pushboolean(state, c_int::from(self.line()? == b"t")),
-                b'_' => {
-                    self.line()?;
-                    self.push_null(state);
-                }
-                b',' => self.push_double(state)?,
-                b'=' => self.push_verbatim(state)?,
-                b'*' | b'>' => self.push_array(state, depth)?,
-                b'%' => self.push_pairs(state, depth, false)?,
-                b'~' => self.push_pairs(state, depth, true)?,
-                b'|' => self.push_without_attributes(state, depth)?,
-                _ => return None,
-            }
-            Some(())
+    fn push(&mut self, out: &mut Builder<'_>, depth: usize) -> Option<()> {
+        let kind = *self.bytes.get(self.at).filter(|_| depth <= DEPTH_MAX)?;
+        if matches!(kind, b'-' | b'!') {
+            push_error(out, self.error()?);
+            return Some(());
         }
-    }
-
-    /// Pushes the value of a null reply.
-    unsafe fn push_null(&self, state: *mut lua_State) {
-        // SAFETY: `push` has reserved the place.
-        unsafe {
-            match self.protocol {
-                Protocol::Resp2 => lua_pushboolean(state, 0),
-                Protocol::Resp3 => lua_pushnil(state),
+        self.at += 1;
+        match kind {
+            b':' => out.push_number(self.number()? as f64),
+            b'$' => match self.string()? {
+                Some(text) => out.push_text(text),
+                None => self.push_null(out),
+            },
+            b'+' => push_field(out, b"ok", self.line()?),
+            b'(' => push_field(out, b"big_number", self.line()?),
+            b'#' => out.push_boolean(self.line()? == b"t"),
+            b'_' => {
+                self.line()?;
+                self.push_null(out);
             }
-        }
-    }
-
-    unsafe fn push_double(&mut self, state: *mut lua_State) -> Option<()> {
-        let text = self.line()?;
-        let number = if text == b"nan" { f64::NAN } else { parse_f64(text).unwrap_or(f64::NAN) };
-        // SAFETY: `push` keeps the contract and has reserved the three places.
-        unsafe {
-            lua_pushnumber(state, number);
-            wrap(state, b"double");
+            b',' => self.push_double(out)?,
+            b'=' => self.push_verbatim(out)?,
+            b'*' | b'>' => self.push_array(out, depth)?,
+            b'%' => self.push_pairs(out, depth, false)?,
+            b'~' => self.push_pairs(out, depth, true)?,
+            b'|' => self.push_without_attributes(out, depth)?,
+            _ => return None,
         }
         Some(())
     }
 
-    unsafe fn push_verbatim(&mut self, state: *mut lua_State) -> Option<()> {
-        let text = self.string()??;
-        let (format, text) = (text.get(..3)?, text.get(4..)?);
-        // SAFETY: `push` keeps the contract and has reserved the three places.
-        unsafe {
-            push_field(state, b"format", format);
-            push_bytes(state, b"string");
-            push_bytes(state, text);
-            lua_rawset(state, -3);
-            wrap(state, b"verbatim_string");
+    /// Pushes the value of a null reply.
+    fn push_null(&self, out: &mut Builder<'_>) {
+        match self.protocol {
+            Protocol::Resp2 => out.push_boolean(false),
+            Protocol::Resp3 => out.push_nil(),
         }
+    }
+
+    fn push_double(&mut self, out: &mut Builder<'_>) -> Option<()> {
+        let text = self.line()?;
+        open_field(out, b"double");
+        out.push_number(parse_f64(text).unwrap_or(f64::NAN));
+        out.set_pair();
+        Some(())
+    }
+
+    fn push_verbatim(&mut self, out: &mut Builder<'_>) -> Option<()> {
+        let text = self.string()??;
+        open_field(out, b"verbatim_string");
+        push_field(out, b"format", text.get(..3)?);
+        out.push_text(b"string");
+        out.push_text(text.get(4..)?);
+        out.set_pair();
+        out.set_pair();
         Some(())
     }
 
     /// Pushes the value behind attributes, which scripts are not shown.
-    unsafe fn push_without_attributes(&mut self, state: *mut lua_State, depth: usize) -> Option<()> {
-        // SAFETY: by the contract; one place at a time.
-        unsafe {
-            for _ in 0..self.count()?.unwrap_or(0) {
-                self.push(state, depth + 1)?;
-                self.push(state, depth + 1)?;
-                lua_pop(state, 2);
-            }
-            self.push(state, depth + 1)
+    fn push_without_attributes(&mut self, out: &mut Builder<'_>, depth: usize) -> Option<()> {
+        for _ in 0..self.count()?.unwrap_or(0) {
+            self.push(out, depth + 1)?;
+            self.push(out, depth + 1)?;
+            out.pop(2);
         }
+        self.push(out, depth + 1)
     }
 
     /// How many there are in what follows; nothing for an array that is none.
@@ -169,52 +147,55 @@ impl<'a> ReplyReader<'a> {
         if count < 0 { Some(None) } else { c_int::try_from(count).ok().map(Some) }
     }
 
-    unsafe fn push_array(&mut self, state: *mut lua_State, depth: usize) -> Option<()> {
-        // SAFETY: `push` keeps the contract and has reserved the places. Each inner `push` leaves one value above the table.
-        unsafe {
-            let Some(count) = self.count()? else {
-                self.push_null(state);
-                return Some(());
-            };
-            lua_createtable(state, count, 0);
-            for index in 1..=count {
-                self.push(state, depth + 1)?;
-                lua_rawseti_(state, -2, index);
-            }
+    fn push_array(&mut self, out: &mut Builder<'_>, depth: usize) -> Option<()> {
+        let Some(count) = self.count()? else {
+            self.push_null(out);
+            return Some(());
+        };
+        out.push_sized_table(count, 0);
+        for index in 1..=count {
+            self.push(out, depth + 1)?;
+            out.set_item(index);
         }
         Some(())
     }
 
     /// Pushes a map, or a set as a map to `true`.
-    unsafe fn push_pairs(&mut self, state: *mut lua_State, depth: usize, is_set: bool) -> Option<()> {
+    fn push_pairs(&mut self, out: &mut Builder<'_>, depth: usize, is_set: bool) -> Option<()> {
         let count = self.count()?.unwrap_or(0);
-        // SAFETY: `push` keeps the contract and has reserved the places. Each inner `push` leaves one value above the table.
-        unsafe {
-            // The table grows as it does in Redis: the order of `pairs` follows from that.
-            lua_createtable(state, 0, 0);
-            for _ in 0..count {
-                self.push(state, depth + 1)?;
-                if is_set {
-                    lua_pushboolean(state, 1);
-                } else {
-                    self.push(state, depth + 1)?;
-                }
-                lua_rawset(state, -3);
+        open_field(out, if is_set { b"set" } else { b"map" });
+        out.push_table();
+        for _ in 0..count {
+            self.push(out, depth + 1)?;
+            if is_set {
+                out.push_boolean(true);
+            } else {
+                self.push(out, depth + 1)?;
             }
-            wrap(state, if is_set { b"set" } else { b"map" });
+            out.set_pair();
         }
+        out.set_pair();
         Some(())
     }
 }
 
-/// Puts the value on top into a table, as its one field. Raises.
-unsafe fn wrap(state: *mut lua_State, name: &[u8]) {
-    // SAFETY: by the contract; two places.
-    unsafe {
-        lua_createtable(state, 0, 1);
-        lua_insert(state, -2);
-        push_bytes(state, name);
-        lua_insert(state, -2);
-        lua_rawset(state, -3);
-    }
+/// Pushes a table and the name of its one field. The caller pushes the value and sets the pair.
+fn open_field(out: &mut Builder<'_>, name: &[u8]) {
+    out.push_sized_table(0, 1);
+    out.push_text(name);
+}
+
+/// Pushes `{name = text}`.
+pub(super) fn push_field(out: &mut Builder<'_>, name: &[u8], text: &[u8]) {
+    open_field(out, name);
+    out.push_text(text);
+    out.set_pair();
+}
+
+/// Pushes the error of a command. Besides its text it says that it has been counted, as Redis's do.
+pub(super) fn push_error(out: &mut Builder<'_>, text: &[u8]) {
+    push_field(out, b"err", text);
+    out.push_text(OF_COMMAND.as_bytes());
+    out.push_boolean(true);
+    out.set_pair();
 }

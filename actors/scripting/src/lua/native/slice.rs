@@ -2,13 +2,13 @@
 //!
 //! One instruction can join or compare strings of any length, and the interpreter counts it as any other. No new string is longer than
 //! the growth of the run, so the slice shrinks as that grows.
+#![allow(unsafe_code)]
 
 use super::super::EngineShared;
-use super::{function, shared_of};
 use mlua::ffi::{
     LUA_GCCOUNT, LUA_TSTRING, lua_State, lua_createtable, lua_gc, lua_gethook, lua_gethookcount, lua_gethookmask,
-    lua_getmetatable, lua_gettop, lua_insert, lua_newuserdata, lua_objlen, lua_setfield, lua_sethook, lua_setmetatable,
-    lua_settop, lua_touserdata, lua_type, lua_upvalueindex,
+    lua_getmetatable, lua_gettop, lua_insert, lua_newuserdata, lua_objlen, lua_pushcclosure, lua_setfield, lua_sethook,
+    lua_setmetatable, lua_settop, lua_touserdata, lua_type, lua_upvalueindex,
 };
 use mlua::{LightUserData, Lua};
 use std::cell::Cell;
@@ -140,7 +140,9 @@ pub(in super::super) fn watch_size(lua: &Lua, shared: &Rc<EngineShared>) -> mlua
     // with three values at most.
     unsafe {
         let main = LightUserData(lua.exec_raw_lua(|raw| raw.state()).cast());
-        lua.exec_raw(function(lua, shared, main, on_cycle)?, |state| {
+        let address = LightUserData(Rc::as_ptr(shared).cast_mut().cast());
+        lua.exec_raw((address, main, lua.create_any_userdata(shared.clone())?), |state| {
+            lua_pushcclosure(state, on_cycle, 3);
             lua_createtable(state, 0, 1);
             lua_insert(state, -2);
             lua_setfield(state, -2, c"__gc".as_ptr());
@@ -160,12 +162,13 @@ unsafe fn leave_object(state: *mut lua_State) {
     }
 }
 
-/// The finalizer of that object. Its second upvalue is the main thread. Raises.
+/// The finalizer of that object. Its upvalues are the engine's shared part, the main thread, and the owner of the first. Raises.
 unsafe extern "C-unwind" fn on_cycle(state: *mut lua_State) -> c_int {
     // SAFETY: by the contract. The engine drops its state before its own hold of the shared part.
     unsafe {
+        let shared = &*lua_touserdata(state, lua_upvalueindex(1)).cast::<EngineShared>();
         for thread in [state, lua_touserdata(state, lua_upvalueindex(2)).cast()] {
-            shared_of(state).slices.fit(thread);
+            shared.slices.fit(thread);
         }
         if lua_getmetatable(state, 1) != 0 {
             leave_object(state);

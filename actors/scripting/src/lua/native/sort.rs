@@ -1,8 +1,9 @@
 //! `table.sort` of plain numbers or short strings, without a call for each comparison.
 //!
 //! Equal elements of these kinds cannot be told apart, so the result is that of Lua's own sort.
+#![allow(unsafe_code)]
 
-use super::write::text;
+use super::values::text;
 use mlua::ffi::{LUA_TNUMBER, LUA_TSTRING, lua_State, lua_rawgeti, lua_rawseti, lua_settop, lua_tonumber, lua_type};
 
 /// Nothing interrupts this sort, and this many elements take a few milliseconds.

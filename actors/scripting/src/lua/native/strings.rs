@@ -3,248 +3,212 @@
 use super::super::EngineShared;
 use super::super::meter::BYTES_PER_STEP;
 use super::super::pattern::{Capture, Matcher, PatternError, has_specials};
-use super::{end_run, function, push_bytes, shared_of, spend};
-use mlua::ffi::{
-    LUA_TFUNCTION, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE, lua_State, lua_call, lua_gettable_, lua_isstring, lua_objlen,
-    lua_pop, lua_pushcclosure, lua_pushinteger, lua_pushnil, lua_pushvalue, lua_replace, lua_toboolean, lua_tonumber,
-    lua_type, lua_upvalueindex, luaL_Buffer, luaL_addlstring, luaL_addvalue, luaL_argerror, luaL_buffinit,
-    luaL_checklstring, luaL_checkstack_, luaL_error, luaL_optinteger, luaL_pushresult, luaL_typename,
-};
-use mlua::{Lua, Table, Value, lua_CFunction};
+use super::builder::Builder;
+use super::frame::{Ending, Frame, JoinedText, Lookup, Replacement, entry};
+use mlua::ffi::{LUA_TFUNCTION, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE};
+use mlua::{Lua, Table, Value};
 use std::ffi::c_int;
-use std::mem::MaybeUninit;
 use std::ops::Range;
 use std::rc::Rc;
 
 /// Searching so many bytes for a plain text is a step.
 const SEARCHED_BYTES_PER_STEP: usize = 32;
 
+/// What the function of `gmatch` keeps.
+const KEPT_TEXT: u8 = 0;
+const KEPT_PATTERN: u8 = 1;
+const KEPT_START: u8 = 2;
+
 /// Puts these functions in the place of Lua's own.
 pub(in super::super) fn replace_matching(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<()> {
     let strings: Table = lua.globals().raw_get("string")?;
-    let all: [(&str, lua_CFunction); 4] = [("find", find), ("match", first_match), ("gmatch", gmatch), ("gsub", gsub)];
-    for (name, code) in all {
-        // SAFETY: each of them expects these upvalues, and checks the types of its arguments.
-        strings.raw_set(name, unsafe { function(lua, shared, Value::Nil, code)? })?;
+    let all =
+        [("find", entry!(find)), ("match", entry!(first_match)), ("gmatch", entry!(gmatch)), ("gsub", entry!(gsub))];
+    for (name, entry) in all {
+        strings.raw_set(name, entry.function(lua, shared, None, None)?)?;
     }
     strings.raw_set("gfind", strings.raw_get::<Value>("gmatch")?)
 }
 
-/// The string or number at `index`, which must stay there for `'a`. Raises.
-unsafe fn text_at<'a>(state: *mut lua_State, index: c_int) -> &'a [u8] {
-    let mut length = 0;
-    // SAFETY: by the contract. A number becomes a string in its place.
-    unsafe { std::slice::from_raw_parts(luaL_checklstring(state, index, &mut length).cast(), length) }
+/// Raises the error, if there is one.
+#[inline]
+fn checked<T>(frame: &Frame<'_>, result: Result<T, PatternError>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(PatternError::Ended) => frame.call().end_run(),
+        Err(PatternError::Malformed(text)) => frame.fail(format_args!("{}", text.to_str().unwrap_or_default())),
+    }
 }
 
-/// Raises the error, if there is one.
-unsafe fn checked<T>(state: *mut lua_State, result: Result<T, PatternError>) -> T {
-    // SAFETY: by the contract; the format takes one C string.
-    unsafe {
-        match result {
-            Ok(value) => value,
-            Err(PatternError::Ended) => end_run(state),
-            Err(PatternError::Malformed(text)) => {
-                luaL_error(state, c"%s".as_ptr(), text.as_ptr());
-                unreachable!("an error does not return")
-            }
+/// A capture as a script gets it.
+enum Captured<'a> {
+    Text(&'a [u8]),
+    /// It counts from 1.
+    Position(usize),
+}
+
+impl Captured<'_> {
+    fn push(self, values: &mut Builder<'_>) {
+        match self {
+            Self::Text(text) => values.push_text(text),
+            Self::Position(at) => values.push_number(at as f64),
         }
     }
 }
 
 /// A match, as the functions hand it out.
 struct Found<'a> {
-    state: *mut lua_State,
-    shared: &'a EngineShared,
     text: &'a [u8],
     matcher: &'a Matcher<'a>,
     whole: Range<usize>,
 }
 
-impl Found<'_> {
-    /// Raises.
-    unsafe fn push_capture(&self, index: usize) {
-        // SAFETY: by the contract; one place.
-        unsafe {
-            match checked(self.state, self.matcher.capture(index, &self.whole)) {
-                Capture::Text(start, end) => {
-                    spend(self.state, self.shared, (end - start) / BYTES_PER_STEP);
-                    push_bytes(self.state, &self.text[start..end]);
-                }
-                Capture::Position(at) | Capture::Open(at) => lua_pushinteger(self.state, at as i64 + 1),
+impl<'a> Found<'a> {
+    fn capture(&self, frame: &Frame<'_>, index: usize) -> Captured<'a> {
+        match checked(frame, self.matcher.capture(index, &self.whole)) {
+            Capture::Text(start, end) => {
+                frame.spend((end - start) / BYTES_PER_STEP);
+                Captured::Text(&self.text[start..end])
             }
+            Capture::Position(at) | Capture::Open(at) => Captured::Position(at + 1),
         }
     }
 
-    /// Pushes all captures, or at least `least`. Returns their number. Raises.
-    unsafe fn push_captures(&self, least: usize) -> c_int {
-        let count = self.matcher.count().max(least);
-        // SAFETY: by the contract; the places are reserved, with one for an error.
-        unsafe {
-            luaL_checkstack_(self.state, count as c_int + 2, c"too many captures".as_ptr());
-            (0..count).for_each(|index| self.push_capture(index));
+    /// Makes all captures results, or at least `least`.
+    fn push_captures(&self, frame: &mut Frame<'_>, least: usize) -> Ending {
+        for index in 0..self.matcher.count().max(least) {
+            self.capture(frame, index).push(&mut frame.results);
         }
-        count as c_int
+        Ending::Results
     }
 
-    /// Adds bytes to the result of `gsub`. Raises.
-    unsafe fn add(&self, out: *mut luaL_Buffer, bytes: &[u8]) {
-        // SAFETY: by the contract; nothing but the buffer's own values is on top of the stack.
-        unsafe {
-            spend(self.state, self.shared, 1 + bytes.len() / BYTES_PER_STEP);
-            luaL_addlstring(out, bytes.as_ptr().cast(), bytes.len());
-        }
-    }
-
-    /// Adds what argument 3 of `gsub` makes of this match. Raises.
-    unsafe fn add_replacement(&self, out: *mut luaL_Buffer) {
-        let state = self.state;
-        // SAFETY: by the contract. Each way leaves one value above those of the buffer, which takes it.
-        unsafe {
-            match lua_type(state, 3) {
-                LUA_TFUNCTION => {
-                    lua_pushvalue(state, 3);
-                    lua_call(state, self.push_captures(1), 1);
-                }
-                LUA_TTABLE => {
-                    self.push_capture(0);
-                    lua_gettable_(state, 3);
-                }
-                _ => return self.add_template(out, text_at(state, 3)),
-            }
-            if lua_toboolean(state, -1) == 0 {
-                lua_pop(state, 1);
-                return self.add(out, &self.text[self.whole.clone()]);
-            }
-            if lua_isstring(state, -1) == 0 {
-                luaL_error(state, c"invalid replacement value (a %s)".as_ptr(), luaL_typename(state, -1));
-            }
-            spend(state, self.shared, lua_objlen(state, -1) / BYTES_PER_STEP);
-            luaL_addvalue(out);
-        }
-    }
-
-    /// Raises.
-    unsafe fn add_template(&self, out: *mut luaL_Buffer, mut template: &[u8]) {
-        // SAFETY: by the contract, as for `add_replacement`.
-        unsafe {
-            while let Some(at) = memchr::memchr(b'%', template) {
-                self.add(out, &template[..at]);
-                // Lua reads the zero behind a last `%`.
-                match template.get(at + 1).copied().unwrap_or(0) {
-                    b'0' => self.add(out, &self.text[self.whole.clone()]),
-                    digit @ b'1'..=b'9' => {
-                        self.push_capture(usize::from(digit - b'1'));
-                        luaL_addvalue(out);
-                    }
-                    other => self.add(out, &[other]),
-                }
-                template = template.get(at + 2..).unwrap_or_default();
-            }
-            self.add(out, template);
-        }
-    }
-}
-
-/// Raises.
-unsafe extern "C-unwind" fn find(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract.
-    unsafe { search(state, true) }
-}
-
-/// Raises.
-unsafe extern "C-unwind" fn first_match(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract.
-    unsafe { search(state, false) }
-}
-
-/// `find` answers with the place first, and `match` without. Raises.
-unsafe fn search(state: *mut lua_State, tells_place: bool) -> c_int {
-    // SAFETY: by the contract; the texts are arguments, so they stay. Three places, and `push_captures` reserves its own.
-    unsafe {
-        let (shared, text, pattern) = (shared_of(state), text_at(state, 1), text_at(state, 2));
-        let (first, length) = (luaL_optinteger(state, 3, 1), text.len() as i64);
-        let from = (if first < 0 { first.saturating_add(length) } else { first - 1 }).clamp(0, length) as usize;
-        let push_place = |place: &Range<usize>| {
-            lua_pushinteger(state, place.start as i64 + 1);
-            lua_pushinteger(state, place.end as i64);
-            2
+    /// Adds what argument 3 of `gsub` makes of this match.
+    fn add_replacement(&self, frame: &Frame<'_>, out: &mut JoinedText) {
+        let (lookup, count) = match frame.type_of(3) {
+            LUA_TFUNCTION => (Lookup::Call, self.matcher.count().max(1)),
+            LUA_TTABLE => (Lookup::Index, 1),
+            _ => return self.add_template(frame, out, frame.text(3)),
         };
-        if tells_place && (lua_toboolean(state, 4) != 0 || !has_specials(pattern)) {
-            let at = memchr::memmem::find(&text[from..], pattern);
-            spend(state, shared, (at.unwrap_or(text.len() - from) + pattern.len()) / SEARCHED_BYTES_PER_STEP);
-            if let Some(at) = at {
-                return push_place(&(from + at..from + at + pattern.len()));
-            }
-        } else {
-            let meter = |steps| shared.spend(steps);
-            let mut matcher = checked(state, Matcher::new(text, pattern, &meter));
-            let last = if matcher.take_anchor() { from } else { text.len() };
-            if let Some(whole) = checked(state, matcher.search(from..last + 1)) {
-                let places = if tells_place { push_place(&whole) } else { 0 };
-                return places
-                    + Found { state, shared, text, matcher: &matcher, whole }.push_captures((!tells_place).into());
-            }
+        let push = |values: &mut Builder<'_>| (0..count).for_each(|index| self.capture(frame, index).push(values));
+        match out.add_from(3, lookup, push) {
+            Replacement::Added(bytes) => frame.spend(bytes / BYTES_PER_STEP),
+            Replacement::None => add(frame, out, &self.text[self.whole.clone()]),
+            Replacement::Invalid(name) => frame.fail(format_args!("invalid replacement value (a {name})")),
         }
-        lua_pushnil(state);
-        1
     }
-}
 
-/// Raises.
-unsafe extern "C-unwind" fn gmatch(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract; six places. The closure gets the upvalues that `next_match` expects.
-    unsafe {
-        let _ = (text_at(state, 1), text_at(state, 2));
-        (1..=3).for_each(|upvalue| lua_pushvalue(state, lua_upvalueindex(upvalue)));
-        (1..=2).for_each(|argument| lua_pushvalue(state, argument));
-        lua_pushinteger(state, 0);
-        lua_pushcclosure(state, next_match, 6);
-        1
-    }
-}
-
-/// Behind the usual upvalues it has the text, the pattern, and where the next search begins. Raises.
-unsafe extern "C-unwind" fn next_match(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract; the closure keeps the texts.
-    unsafe {
-        let (shared, text) = (shared_of(state), text_at(state, lua_upvalueindex(4)));
-        let (meter, from) = (|steps| shared.spend(steps), lua_tonumber(state, lua_upvalueindex(6)) as usize);
-        let mut matcher = checked(state, Matcher::new(text, text_at(state, lua_upvalueindex(5)), &meter));
-        let Some(whole) = checked(state, matcher.search(from..text.len() + 1)) else { return 0 };
-        lua_pushinteger(state, (whole.end + usize::from(whole.is_empty())) as i64);
-        lua_replace(state, lua_upvalueindex(6));
-        Found { state, shared, text, matcher: &matcher, whole }.push_captures(1)
-    }
-}
-
-/// Raises.
-unsafe extern "C-unwind" fn gsub(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract; the texts are arguments, so they stay. The buffer does not move, and owns only values on the stack.
-    unsafe {
-        let (shared, text, pattern) = (shared_of(state), text_at(state, 1), text_at(state, 2));
-        let most = luaL_optinteger(state, 4, text.len() as i64 + 1) as c_int;
-        if ![LUA_TNUMBER, LUA_TSTRING, LUA_TFUNCTION, LUA_TTABLE].contains(&lua_type(state, 3)) {
-            luaL_argerror(state, 3, c"string/function/table expected".as_ptr());
+    fn add_template(&self, frame: &Frame<'_>, out: &mut JoinedText, mut template: &[u8]) {
+        while let Some(at) = memchr::memchr(b'%', template) {
+            add(frame, out, &template[..at]);
+            // Lua reads the zero behind a last `%`.
+            match template.get(at + 1).copied().unwrap_or(0) {
+                b'0' => add(frame, out, &self.text[self.whole.clone()]),
+                digit @ b'1'..=b'9' => match self.capture(frame, usize::from(digit - b'1')) {
+                    Captured::Text(text) => out.add(text),
+                    Captured::Position(at) => out.add(itoa::Buffer::new().format(at).as_bytes()),
+                },
+                other => add(frame, out, &[other]),
+            }
+            template = template.get(at + 2..).unwrap_or_default();
         }
+        add(frame, out, template);
+    }
+}
+
+/// Pays for bytes, and adds them to the result of `gsub`.
+fn add(frame: &Frame<'_>, out: &mut JoinedText, bytes: &[u8]) {
+    frame.spend(1 + bytes.len() / BYTES_PER_STEP);
+    out.add(bytes);
+}
+
+fn find(frame: &mut Frame<'_>) -> Ending {
+    search(frame, true)
+}
+
+fn first_match(frame: &mut Frame<'_>) -> Ending {
+    search(frame, false)
+}
+
+fn push_place(frame: &mut Frame<'_>, place: &Range<usize>) {
+    frame.results.push_number((place.start + 1) as f64);
+    frame.results.push_number(place.end as f64);
+}
+
+/// `find` answers with the place first, and `match` without.
+fn search(frame: &mut Frame<'_>, tells_place: bool) -> Ending {
+    let shared = frame.shared();
+    let text = frame.text(1);
+    let pattern = frame.text(2);
+    let first = frame.integer_or(3, 1);
+    let length = text.len() as i64;
+    let from = (if first < 0 { first.saturating_add(length) } else { first - 1 }).clamp(0, length) as usize;
+    if tells_place && (frame.is_true(4) || !has_specials(pattern)) {
+        let at = memchr::memmem::find(&text[from..], pattern);
+        frame.call().spend(shared, (at.unwrap_or(text.len() - from) + pattern.len()) / SEARCHED_BYTES_PER_STEP);
+        if let Some(at) = at {
+            push_place(frame, &(from + at..from + at + pattern.len()));
+            return Ending::Results;
+        }
+    } else {
         let meter = |steps| shared.spend(steps);
-        let mut matcher = checked(state, Matcher::new(text, pattern, &meter));
-        let last = if matcher.take_anchor() { 0 } else { text.len() };
-        let mut buffer = MaybeUninit::<luaL_Buffer>::uninit();
-        let (out, mut copied, mut from, mut count) = (buffer.as_mut_ptr(), 0, 0, 0);
-        luaL_buffinit(state, out);
-        while count < most
-            && let Some(whole) = checked(state, matcher.search(from..last + 1))
-        {
-            let kept = &text[copied..whole.start];
-            (copied, from, count) = (whole.end, whole.end + usize::from(whole.is_empty()), count + 1);
-            let found = Found { state, shared, text, matcher: &matcher, whole };
-            found.add(out, kept);
-            found.add_replacement(out);
+        let mut matcher = checked(frame, Matcher::new(text, pattern, &meter));
+        let last = if matcher.take_anchor() { from } else { text.len() };
+        if let Some(whole) = checked(frame, matcher.search(from..last + 1)) {
+            if tells_place {
+                push_place(frame, &whole);
+            }
+            return Found { text, matcher: &matcher, whole }.push_captures(frame, (!tells_place).into());
         }
-        Found { state, shared, text, matcher: &matcher, whole: 0..0 }.add(out, &text[copied..]);
-        luaL_pushresult(out);
-        lua_pushinteger(state, count.into());
-        2
     }
+    frame.results.push_nil();
+    Ending::Results
+}
+
+fn gmatch(frame: &mut Frame<'_>) -> Ending {
+    // Reading them checks their types.
+    frame.text(1);
+    frame.text(2);
+    frame.push_function(entry!(next_match), &[1, 2]);
+    Ending::Results
+}
+
+fn next_match(frame: &mut Frame<'_>) -> Ending {
+    let shared = frame.shared();
+    let text = frame.kept_text(KEPT_TEXT);
+    let from = frame.kept_number(KEPT_START) as usize;
+    let meter = |steps| shared.spend(steps);
+    let mut matcher = checked(frame, Matcher::new(text, frame.kept_text(KEPT_PATTERN), &meter));
+    let Some(whole) = checked(frame, matcher.search(from..text.len() + 1)) else { return Ending::Results };
+    frame.keep_number(KEPT_START, (whole.end + usize::from(whole.is_empty())) as f64);
+    Found { text, matcher: &matcher, whole }.push_captures(frame, 1)
+}
+
+fn gsub(frame: &mut Frame<'_>) -> Ending {
+    let shared = frame.shared();
+    let text = frame.text(1);
+    let pattern = frame.text(2);
+    let most = frame.integer_or(4, text.len() as i64 + 1) as c_int;
+    if ![LUA_TNUMBER, LUA_TSTRING, LUA_TFUNCTION, LUA_TTABLE].contains(&frame.type_of(3)) {
+        frame.bad_argument(3, c"string/function/table expected");
+    }
+    let meter = |steps| shared.spend(steps);
+    let mut matcher = checked(frame, Matcher::new(text, pattern, &meter));
+    let last = if matcher.take_anchor() { 0 } else { text.len() };
+    let mut count = 0;
+    frame.push_joined(|frame, out| {
+        let mut copied = 0;
+        let mut from = 0;
+        while count < most
+            && let Some(whole) = checked(frame, matcher.search(from..last + 1))
+        {
+            add(frame, out, &text[copied..whole.start]);
+            copied = whole.end;
+            from = whole.end + usize::from(whole.is_empty());
+            count += 1;
+            Found { text, matcher: &matcher, whole }.add_replacement(frame, out);
+        }
+        add(frame, out, &text[copied..]);
+    });
+    frame.results.push_number(count.into());
+    Ending::Results
 }

@@ -357,3 +357,32 @@ fn documents_are_built_and_read_while_the_stack_moves_and_errors_jump() {
         ],
     );
 }
+
+/// Each library function that is written in Rust gets every triple of these arguments, while the collector runs all the time.
+#[test]
+fn library_functions_take_any_arguments() {
+    let source = "
+        local values = {false, -1, 2, '(a)()', ('a'):rep(70), {3, 'a', a = {}}, function(...) return ... end}
+        local functions = {
+            string.find, string.match, string.gsub, string.rep, string.byte, table.insert, table.remove, table.sort,
+            table.concat, table.maxn, tonumber, unpack, bit.bxor, bit.tohex, struct.pack, struct.unpack,
+            function(...) return string.gmatch(...)() end,
+        }
+        collectgarbage('setpause', 0)
+        local calls = 0
+        for _, code in ipairs(functions) do
+            for a = 0, #values do for b = 0, #values do for c = 0, #values do
+                values[6] = {3, 'a', a = {}}
+                pcall(function() code(values[a], values[b], values[c]) end)
+                calls = calls + 1
+            end end end
+        end
+        return calls";
+    check_in(Protocol::Resp2, &[(source, ":8704")]);
+}
+
+#[test]
+#[cfg(not(feature = "api-checks"))]
+fn a_protected_call_may_have_many_results() {
+    check_in(Protocol::Resp2, &[("return select('#', pcall(string.byte, ('a'):rep(70), 1, -1))", ":71")]);
+}

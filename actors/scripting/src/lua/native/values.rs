@@ -1,18 +1,21 @@
-//! Reading and building nested values on Lua's stack, for `cjson` and `cmsgpack`.
+//! Reading nested values on Lua's stack: a script's reply, a document to encode, or the arguments of a library function.
 //!
-//! `mlua` takes a reference and a protected call for each value. Here a whole document takes one protected call. The types keep the
-//! stack in order; the callers of [`read`] and [`build`] keep the contract's rule about dropping.
+//! `mlua` takes a reference and a protected call for each value. Here a whole document takes one protected call.
+#![allow(unsafe_code)]
 
-use super::push_bytes;
+use super::caller::Upvalue;
+use super::protected::reserve;
 use mlua::ffi::{
-    LUA_TBOOLEAN, LUA_TFUNCTION, LUA_TLIGHTUSERDATA, LUA_TNIL, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE, LUA_TTHREAD,
-    lua_State, lua_checkstack, lua_createtable, lua_error, lua_gettop, lua_next, lua_pushboolean,
-    lua_pushlightuserdata, lua_pushnil, lua_pushnumber, lua_rawgeti_, lua_rawset, lua_rawseti_, lua_settop,
-    lua_toboolean, lua_tonumber, lua_touserdata, lua_type,
+    LUA_TBOOLEAN, LUA_TFUNCTION, LUA_TLIGHTUSERDATA, LUA_TNIL, LUA_TNONE, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE,
+    LUA_TTHREAD, lua_State, lua_gettop, lua_next, lua_objlen, lua_pushnil, lua_pushvalue, lua_rawget_, lua_rawgeti_,
+    lua_settop, lua_toboolean, lua_tolstring, lua_tonumber, lua_touserdata, lua_type,
 };
-use mlua::{FromLuaMulti, IntoLuaMulti, Lua};
-use std::ffi::c_int;
+use mlua::{IntoLuaMulti, Lua};
+use std::ffi::{CStr, c_int};
 use std::marker::PhantomData;
+
+/// Why the stack overflows.
+pub(super) const NESTED: &CStr = c"too many nested values";
 
 /// A value that stays on the stack for `'a`.
 #[derive(Clone, Copy)]
@@ -30,16 +33,16 @@ pub(in super::super) enum ValueRef<'a> {
 
 impl ValueRef<'_> {
     /// # Safety
-    /// [`read`] is running, and the value at `index`, counted from the bottom, stays there while the result lives.
+    /// A protected call is running, and the value at `index`, counted from the bottom, stays there while the result lives.
     #[inline]
-    unsafe fn at(state: *mut lua_State, index: c_int) -> Self {
+    pub(super) unsafe fn at(state: *mut lua_State, index: c_int) -> Self {
         // SAFETY: each accessor is used on its own type, so nothing is converted; the caller keeps the value on the stack.
         unsafe {
             match lua_type(state, index) {
-                LUA_TNIL => Self::Nil,
+                LUA_TNIL | LUA_TNONE => Self::Nil,
                 LUA_TBOOLEAN => Self::Boolean(lua_toboolean(state, index) != 0),
                 LUA_TNUMBER => Self::Number(lua_tonumber(state, index)),
-                LUA_TSTRING => Self::Text(super::write::text(state, index)),
+                LUA_TSTRING => Self::Text(text(state, index)),
                 LUA_TTABLE => Self::Table(TableRef { state, index, stack: PhantomData }),
                 LUA_TLIGHTUSERDATA if lua_touserdata(state, index).is_null() => Self::Null,
                 LUA_TFUNCTION => Self::Other("function"),
@@ -78,14 +81,58 @@ pub(in super::super) struct TableRef<'a> {
 }
 
 impl TableRef<'_> {
+    /// Reserves `count` places, and returns the height of the stack. Raises.
+    #[inline]
+    fn reserve(self, count: c_int) -> c_int {
+        // SAFETY: a full stack may be raised in a protected call.
+        unsafe {
+            reserve(self.state, count, NESTED);
+            lua_gettop(self.state)
+        }
+    }
+
+    /// What Lua's `#` gives.
+    pub fn length(self) -> usize {
+        // SAFETY: this only reads the table.
+        unsafe { lua_objlen(self.state, self.index) }
+    }
+
+    /// How many keys it has. Raises.
+    pub fn pair_count(self) -> usize {
+        let top = self.reserve(2);
+        let mut count = 0;
+        // SAFETY: two places are reserved, and the key is always that of the pair before.
+        unsafe {
+            lua_pushnil(self.state);
+            while lua_next(self.state, self.index) != 0 {
+                lua_settop(self.state, top + 1);
+                count += 1;
+            }
+        }
+        count
+    }
+
+    /// Calls `with` for each of these fields that the table has, until it returns true. Returns whether it has. Raises.
+    #[inline]
+    pub(super) fn any_field(self, names: &[Upvalue], mut with: impl FnMut(Upvalue, ValueRef<'_>) -> bool) -> bool {
+        let top = self.reserve(1);
+        // SAFETY: one place is reserved, and the value is popped only after `with` has returned. A missing upvalue reads as nil.
+        names.iter().any(|name| unsafe {
+            lua_pushvalue(self.state, name.index());
+            lua_rawget_(self.state, self.index);
+            let is_taken = lua_type(self.state, -1) != LUA_TNIL && with(*name, ValueRef::at(self.state, top + 1));
+            lua_settop(self.state, top);
+            is_taken
+        })
+    }
+
     /// Calls `with` for each key and value, until it fails. Raises.
     pub fn pairs<E>(self, mut with: impl FnMut(ValueRef<'_>, ValueRef<'_>) -> Result<(), E>) -> Result<(), E> {
         let state = self.state;
-        // SAFETY: `read` is running, and two places are reserved. `with` reaches the stack only through these methods, which
+        let top = self.reserve(2);
+        // SAFETY: two places are reserved. `with` reaches the stack only through these methods, which
         // restore its height, so key and value stay in place during the call.
         unsafe {
-            let top = lua_gettop(state);
-            reserve(state, 2);
             lua_pushnil(state);
             while lua_next(state, self.index) != 0 {
                 with(ValueRef::at(state, top + 1), ValueRef::at(state, top + 2))
@@ -99,10 +146,9 @@ impl TableRef<'_> {
     /// Calls `with` for each index from 1 to `length` and its value, until it fails. Raises.
     pub fn items<E>(self, length: c_int, mut with: impl FnMut(c_int, ValueRef<'_>) -> Result<(), E>) -> Result<(), E> {
         let state = self.state;
-        // SAFETY: `read` is running, one place is reserved, and the value is popped only after `with` has returned.
+        let top = self.reserve(1);
+        // SAFETY: one place is reserved, and the value is popped only after `with` has returned.
         unsafe {
-            let top = lua_gettop(state);
-            reserve(state, 1);
             for index in 1..=length {
                 lua_rawgeti_(state, self.index, index);
                 let outcome = with(index, ValueRef::at(state, top + 1));
@@ -114,16 +160,15 @@ impl TableRef<'_> {
     }
 }
 
-/// Makes room for `count` more values. Raises.
-unsafe fn reserve(state: *mut lua_State, count: c_int) {
-    // SAFETY: the caller is in a protected call, where a full stack may be raised. Emptying the frame makes room for the text.
-    unsafe {
-        if lua_checkstack(state, count) == 0 {
-            lua_settop(state, 0);
-            push_bytes(state, b"stack overflow (too many nested values)");
-            lua_error(state);
-        }
-    }
+/// The bytes of the string at `index`.
+///
+/// # Safety
+/// It is a string, and stays on the stack for `'a`.
+#[inline]
+pub(super) unsafe fn text<'a>(state: *mut lua_State, index: c_int) -> &'a [u8] {
+    let mut length = 0;
+    // SAFETY: nothing is converted, and nothing moves a string.
+    unsafe { std::slice::from_raw_parts(lua_tolstring(state, index, &raw mut length).cast(), length) }
 }
 
 /// Calls `with` for each of `values`, until it fails. The outer error is one that Lua has raised.
@@ -144,111 +189,4 @@ pub(in super::super) unsafe fn read<E>(
         })?;
     }
     Ok(outcome)
-}
-
-/// The values that `with` leaves in a builder. The outer error is one that Lua has raised.
-///
-/// # Safety
-/// Lua's errors jump over `with`. So it owns nothing that needs dropping while it calls the [`Builder`], and it does not panic.
-pub(in super::super) unsafe fn build<R: FromLuaMulti, E>(
-    lua: &Lua,
-    mut with: impl FnMut(&mut Builder<'_>) -> Result<(), E>,
-) -> mlua::Result<Result<R, E>> {
-    let mut outcome = Ok(());
-    // SAFETY: `exec_raw` makes the protected call, with an empty stack. The closure only borrows.
-    let values = unsafe {
-        lua.exec_raw((), |state| {
-            outcome = with(&mut Builder { state, height: 0, room: 0, call: PhantomData });
-            if outcome.is_err() {
-                lua_settop(state, 0);
-            }
-        })?
-    };
-    Ok(outcome.map(|()| values))
-}
-
-/// A stack on which values are put together. It exists only inside of [`build`], and its methods raise.
-pub(in super::super) struct Builder<'a> {
-    state: *mut lua_State,
-    height: c_int,
-    /// The height up to which places are reserved.
-    room: c_int,
-    call: PhantomData<&'a mut &'a ()>,
-}
-
-impl Builder<'_> {
-    /// The state, with a place for the one value that the caller then pushes.
-    #[inline]
-    fn place(&mut self) -> *mut lua_State {
-        if self.height == self.room {
-            // SAFETY: `build` has made a protected call.
-            unsafe { reserve(self.state, 1) };
-            self.room += 1;
-        }
-        self.height += 1;
-        self.state
-    }
-
-    pub fn push_nil(&mut self) {
-        // SAFETY: `place` reserves room for the value.
-        unsafe { lua_pushnil(self.place()) }
-    }
-
-    pub fn push_null(&mut self) {
-        // SAFETY: `place` reserves room for the value.
-        unsafe { lua_pushlightuserdata(self.place(), std::ptr::null_mut()) }
-    }
-
-    pub fn push_boolean(&mut self, value: bool) {
-        // SAFETY: `place` reserves room for the value.
-        unsafe { lua_pushboolean(self.place(), value.into()) }
-    }
-
-    pub fn push_number(&mut self, number: f64) {
-        // SAFETY: `place` reserves room for the value.
-        unsafe { lua_pushnumber(self.place(), number) }
-    }
-
-    pub fn push_text(&mut self, text: &[u8]) {
-        // SAFETY: `place` reserves room for the value, and `build` has made a protected call.
-        unsafe { push_bytes(self.place(), text) }
-    }
-
-    /// Pushes an empty table. It grows as in Redis, which decides the order of `pairs`.
-    pub fn push_table(&mut self) {
-        // SAFETY: `place` reserves room for the value, and `build` has made a protected call.
-        unsafe { lua_createtable(self.place(), 0, 0) }
-    }
-
-    /// Whether the top value is a string or a table, for which `mlua` needs a reference.
-    pub fn is_top_referenced(&self) -> bool {
-        // SAFETY: the height says that there is a top value.
-        self.height > 0 && matches!(unsafe { lua_type(self.state, -1) }, LUA_TSTRING | LUA_TTABLE)
-    }
-
-    /// Pops a value into the table below it.
-    pub fn set_item(&mut self, index: c_int) {
-        // SAFETY: `table_below` checks that value and table are there, and `build` has made a protected call.
-        unsafe { lua_rawseti_(self.table_below(1), -2, index) }
-    }
-
-    /// Pops a key and a value into the table below them.
-    pub fn set_pair(&mut self) {
-        // SAFETY: `table_below` checks that key, value and table are there, and `build` has made a protected call.
-        unsafe { lua_rawset(self.table_below(2), -3) }
-    }
-
-    /// The state, with a table below the `count` values that the caller then pops.
-    #[inline]
-    fn table_below(&mut self, count: c_int) -> *mut lua_State {
-        // SAFETY: the index is checked against the height first, and `build` has made a protected call.
-        unsafe {
-            if self.height <= count || lua_type(self.state, -1 - count) != LUA_TTABLE {
-                self.push_text(b"no table to put the value in");
-                lua_error(self.state);
-            }
-        }
-        self.height -= count;
-        self.state
-    }
 }
