@@ -17,6 +17,7 @@ pub mod mistakes;
 pub mod number;
 pub mod quoted;
 pub mod resp;
+pub mod secret;
 mod shard_set;
 pub mod shared_bytes;
 mod slots;

@@ -32,7 +32,9 @@ pub fn split_quoted(line: &[u8]) -> Result<Vec<Vec<u8>>, UnbalancedQuotes> {
 
 /// `word` in double quotes, such that [`split_quoted`] gives the same bytes back.
 pub fn quote(word: &[u8]) -> Vec<u8> {
-    let mut quoted = Vec::with_capacity(word.len() + 2);
+    // The word may be a password, of which a growing buffer would leave copies.
+    let escaped = word.iter().filter(|byte| !matches!(byte, b' '..=b'~') || matches!(byte, b'\\' | b'"')).count();
+    let mut quoted = Vec::with_capacity(word.len() + 3 * escaped + 2);
     quoted.push(b'"');
     for &byte in word {
         match byte {
@@ -52,7 +54,7 @@ pub fn quote(word: &[u8]) -> Vec<u8> {
 
 /// Splits the first word from `text`, which is not blank.
 fn take_word(text: &[u8]) -> Result<(Vec<u8>, &[u8]), UnbalancedQuotes> {
-    let mut word = Vec::new();
+    let mut word = Vec::with_capacity(word_length(text));
     let mut rest = text;
     while let Some((&byte, after)) = rest.split_first() {
         match byte {
@@ -72,6 +74,17 @@ fn take_word(text: &[u8]) -> Result<(Vec<u8>, &[u8]), UnbalancedQuotes> {
         }
     }
     Ok((word, rest))
+}
+
+/// About how many bytes of `text` its first word takes. The word may be a password, of which a growing buffer would leave copies.
+fn word_length(text: &[u8]) -> usize {
+    let plain = text.iter().take_while(|byte| !matches!(byte, b' ' | b'\n' | b'\r' | b'\t' | 0 | b'"' | b'\'')).count();
+    let Some(quote @ (b'"' | b'\'')) = text.get(plain) else { return plain };
+    let mut end = plain + 1;
+    while let Some(byte) = text.get(end).filter(|byte| *byte != quote) {
+        end += if *byte == b'\\' { 2 } else { 1 };
+    }
+    end
 }
 
 /// Appends the bytes before the closing `"` to `word`, and returns the rest.

@@ -13,6 +13,7 @@ use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::{Categories, CommandSpec, Lookup, check_arity, top_level};
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::secret::Secret;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_replication::admits_members;
 use simurgh_storage::Shards;
@@ -198,7 +199,7 @@ pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
     const UNCHANGED: &str = "WARNING: ACL errors detected, no change to the previously active ACL rules was performed";
     let path = acl_file(client)?;
     let read = move || {
-        process::read_file(&path).map_err(|error| {
+        process::read_file(&path).map(Secret::from).map_err(|error| {
             CommandError::Owned(format!("ERR Error loading ACLs, opening file '{}': {error}", path.display()))
         })
     };

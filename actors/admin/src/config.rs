@@ -14,12 +14,14 @@ use simurgh_node::client::blocking::call_blocking;
 use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
 use simurgh_node::listening::{BindError, ListenAddresses};
+use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_node::replies::text_field;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::config::{
     Config, ConfigChange, ConfigEffect, ConfigKey, ConfigValues, SetError, rewrite as rewritten,
 };
+use simurgh_protocol::secret::{FRAMING_BYTES_MAX, Secret, SecretWords};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::persistence::snapshotter::SnapshotJob;
@@ -39,8 +41,13 @@ const SECRET_IS_FIXED: &str =
 pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let patterns: Vec<&[u8]> = args.from(2).collect();
     let found = client.node.configuration.current().settings.get(&patterns);
+    let is_secret = |name: &[u8]| ConfigKey::named(name).is_some_and(|key| key.row().secret);
+    if found.iter().any(|(name, value)| !value.is_empty() && is_secret(name)) {
+        let bytes_max = found.iter().map(|(name, value)| name.len() + value.len() + 3 * FRAMING_BYTES_MAX).sum();
+        client.reply.expect_secret(bytes_max);
+    }
     client.reply.map(found.len());
-    found.iter().for_each(|(name, value)| text_field(&mut client.reply, name, value));
+    found.into_iter().for_each(|(name, value)| text_field(&mut client.reply, &name, &Secret::from(value)[..]));
     Ok(())
 }
 
@@ -53,7 +60,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     let change = node.configuration.current().settings.change(&words, is_local).map_err(refusal)?;
     if !client.session.rules.is_nested && change.named.iter().all(|key| is_about_sockets(*key)) {
         drop(alone);
-        return set_sockets(client, words.iter().map(|word| word.to_vec()).collect());
+        return set_sockets(client, SecretWords::new(words.iter().map(|word| word.to_vec()).collect()));
     }
     check_aof(&node, &change).map_err(refusal)?;
     let switches_aof = change.changed.contains(&ConfigKey::AppendOnly);
@@ -84,9 +91,9 @@ fn put_in_force(node: &Arc<Node>, change: ConfigChange) -> Result<(), SetError> 
 }
 
 /// The arguments of a CONFIG SET that gives `keys` these values.
-fn words_of(settings: &ConfigValues, keys: &[ConfigKey]) -> Vec<Vec<u8>> {
+fn words_of(settings: &ConfigValues, keys: &[ConfigKey]) -> SecretWords {
     let names: Vec<&[u8]> = keys.iter().map(|key| key.row().name.as_bytes()).collect();
-    settings.get(&names).into_iter().flat_map(|(name, value)| [name.to_vec(), value.to_vec()]).collect()
+    SecretWords::new(settings.get(&names).into_iter().flat_map(|(name, value)| [name, value]).collect())
 }
 
 fn refusal(error: SetError) -> CommandError {
@@ -104,7 +111,7 @@ fn is_about_sockets(key: ConfigKey) -> bool {
 }
 
 /// CONFIG SET of keys about sockets, while other clients go on. It begins again if one of them changes the configuration.
-fn set_sockets(client: &mut Client, words: Vec<Vec<u8>>) -> Result<(), CommandError> {
+fn set_sockets(client: &mut Client, words: SecretWords) -> Result<(), CommandError> {
     let before = client.node.configuration.current();
     let borrowed: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
     let change = before.settings.change(&borrowed, client.shared.address.remote.is_local()).map_err(refusal)?;
@@ -162,10 +169,10 @@ impl PreparedChange {
             check_password_change(node, &self.change)?;
             let moves = self.addresses.as_ref().map(|(_, key)| *key);
             let secrets_of = |settings: &ConfigValues| {
-                (settings.text(ConfigKey::GroupSecret), settings.text(ConfigKey::GroupSecondSecret))
+                (settings.secret(ConfigKey::GroupSecret), settings.secret(ConfigKey::GroupSecondSecret))
             };
             let (first, second) = secrets_of(&node.configuration.current().settings);
-            let is_prepared = !second.is_empty() && secrets_of(&self.change.settings) == (second, first);
+            let is_prepared = second.is_some() && secrets_of(&self.change.settings) == (second, first);
             let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key) && !is_prepared);
             let name = Some(ConfigKey::GroupName).filter(|key| self.change.changed.contains(key));
             conflict_with_group(&self.change.settings.config())
@@ -190,6 +197,10 @@ impl PreparedChange {
         if !self.change.is_empty {
             let before = node.configuration.current();
             node.configuration.replace(self.change.settings);
+            if self.change.changed.iter().any(|key| key.row().secret) {
+                // An idle client would keep the old settings, and so the old password, until its next request.
+                node.clients.all().iter().for_each(|client| client.inbox.send(ConnectionMessage::UserChanged));
+            }
             if let Some(engine) = &node.store.engine {
                 engine.follow_change(&before.config, &node.configuration.current().config);
             }
@@ -289,7 +300,7 @@ fn check_aof(node: &Node, change: &ConfigChange) -> Result<(), SetError> {
 }
 
 /// Waits until the file is created. If it cannot be, `undo` takes the whole CONFIG SET back.
-async fn confirm_aof(node: Arc<Node>, undo: Vec<Vec<u8>>) -> Result<(), CommandError> {
+async fn confirm_aof(node: Arc<Node>, undo: SecretWords) -> Result<(), CommandError> {
     wait_while(node.clone(), &[AofStage::Opening]).await;
     let has_failed = || node.store.log.stage() == AofStage::Failed && !node.store.log.is_stalled();
     if !has_failed() {
@@ -320,11 +331,11 @@ pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
 fn rewrite_file(node: &Node, path: &Path) -> Result<(), CommandError> {
     let _alone = node.configuration.saving.lock();
     let old = match process::read_file(path) {
-        Ok(old) => old,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
+        Ok(old) => Secret::from(old),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Secret::default(),
         Err(error) => return Err(CommandError::Owned(format!("ERR Rewriting config file: {error}"))),
     };
-    let new = rewritten(&old, &node.configuration.current().settings);
+    let new = Secret::from(rewritten(&old, &node.configuration.current().settings));
     process::replace_file(path, &new).map_err(|error| {
         tracing::warn!("CONFIG REWRITE failed: {}: {error}. The file and its folder must be writable", path.display());
         CommandError::Owned(format!("ERR Rewriting config file: {error}"))

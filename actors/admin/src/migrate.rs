@@ -10,6 +10,7 @@ use simurgh_protocol::command::{migrate_keys, migrate_options};
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::encode_command;
+use simurgh_protocol::secret::Secret;
 use simurgh_protocol::{Args, CommandError, ShardSet};
 use simurgh_replication::Migration;
 use simurgh_storage::rdb::dump::dump;
@@ -96,12 +97,12 @@ fn prepare(client: &Client, args: &Args<'_>, credentials: Range<usize>) -> Resul
         signs_in: !credentials.is_empty(),
         uses_tls: client.live().settings.on(ConfigKey::TlsCluster),
     };
-    let mut greeting = Vec::new();
+    let mut greeting = Secret::default();
     if target.signs_in {
         let words: Vec<_> = [&b"AUTH"[..]].into_iter().chain(credentials.map(|at| args.at(at))).collect();
-        encode_command(&mut greeting, words.into_iter());
+        greeting = Secret::command(&words);
     }
-    encode_command(&mut greeting, [b"SELECT", args.at(4)].into_iter());
+    greeting.append(&Secret::command(&[b"SELECT", args.at(4)]));
     let timeout = Duration::from_millis(timeout_ms);
     Ok(Migration { target, timeout, greeting, restores: Vec::new(), keys: 0, quorum_position: None })
 }

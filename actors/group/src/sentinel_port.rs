@@ -24,6 +24,7 @@ use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::resp::decode::{Value, decode};
+use simurgh_protocol::secret::{SecretWords, wipe_spare};
 use simurgh_protocol::{Reply, glob};
 use std::collections::BTreeSet;
 use std::io;
@@ -136,8 +137,8 @@ impl SentinelSession {
     async fn answer_all(&mut self, input: &mut Vec<u8>) {
         while !self.is_leaving {
             let outcome = match take_request(input) {
-                Ok(None) => return,
-                Ok(Some(words)) => self.answer(&words).await,
+                Ok(None) => break,
+                Ok(Some(words)) => self.answer(&SecretWords::new(words)).await,
                 Err(()) => {
                     self.is_leaving = true;
                     Err("ERR Protocol error".to_owned())
@@ -147,6 +148,7 @@ impl SentinelSession {
                 self.reply.error(error);
             }
         }
+        wipe_spare(input);
     }
 
     async fn answer(&mut self, words: &[Vec<u8>]) -> Result<(), String> {

@@ -11,6 +11,7 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::secret::Secret;
 use simurgh_store::news::Topic;
 use simurgh_store::stream::idle_sockets::MigrationTarget;
 use simurgh_store::stream::log::Promise;
@@ -33,7 +34,7 @@ pub struct Migration {
     pub target: MigrationTarget,
     pub timeout: Duration,
     /// SELECT, after AUTH if the command has a password.
-    pub greeting: Vec<u8>,
+    pub greeting: Secret,
     /// One RESTORE for each key.
     pub restores: Vec<u8>,
     pub keys: usize,

@@ -12,6 +12,7 @@ use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::encode_command;
+use simurgh_protocol::secret::Secret;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Poll, ready};
@@ -84,10 +85,10 @@ pub(super) fn timeout_of(node: &Node) -> Duration {
 }
 
 /// `masterauth`. The nodes of a group mostly have one password, so there `requirepass` stands in for it.
-pub fn password_of(node: &Node) -> Option<Vec<u8>> {
+pub fn password_of(node: &Node) -> Option<Secret> {
     let live = node.configuration.current();
-    let own = || live.settings.filled(ConfigKey::RequirePass).filter(|_| node.store.commitment.is_in_group());
-    live.config.replication.password.clone().or_else(own)
+    let own = || live.settings.secret(ConfigKey::RequirePass).filter(|_| node.store.commitment.is_in_group());
+    live.settings.secret(ConfigKey::MasterAuth).or_else(own)
 }
 
 /// `masteruser`. A member names even the default user, who takes any password that way once it has `nopass`.
@@ -99,7 +100,7 @@ pub(super) fn user_of(node: &Node) -> Option<Vec<u8>> {
 /// Whether a primary with these users would let this node log in and follow it.
 pub fn admits_members(node: &Node, users: &AclUsers) -> bool {
     let live = node.configuration.current();
-    let has_ticket = live.settings.filled(ConfigKey::GroupSecret).is_some()
+    let has_ticket = live.settings.secret(ConfigKey::GroupSecret).is_some()
         && node.group.view().is_some_and(|view| MemberTicket::is_required(&view));
     // Migrations of slots and the probe of the lag log in as a user even then.
     if has_ticket && !node.store.layout.hasher.is_for_cluster() && live.config.replication.read_lag_ms_max == 0 {
@@ -140,7 +141,7 @@ async fn connect_to_group(node: &Node, address: &HostPort) -> Result<NetStream, 
 /// A connection to the primary of `group`. The password counts only if there is no `group-secret`, or that primary has another one.
 async fn sign_in_as_peer(node: &Node, (group, primary): (GroupId, &HostPort)) -> Result<NetStream, LinkError> {
     let mut socket = connect_to_group(node, primary).await?;
-    let secret = node.configuration.current().settings.text(ConfigKey::GroupSecret);
+    let secret = node.configuration.current().settings.secret(ConfigKey::GroupSecret).unwrap_or_default();
     if let Some(ticket) = node.group.view().and_then(|view| PeerTicket::issue(&view, group, &secret))
         && authenticate(node, &mut socket, Some(PEER_LOGIN), ticket.as_bytes()).await? == b"+OK"
     {
@@ -167,8 +168,9 @@ async fn authenticate(
     user: Option<&[u8]>,
     password: &[u8],
 ) -> Result<Vec<u8>, LinkError> {
-    let arguments: Vec<_> = user.into_iter().chain([password]).collect();
-    PeerExchange::new(socket, &[], timeout_of(node)).ask(b"AUTH", &arguments).await
+    let words: Vec<_> = [&b"AUTH"[..]].into_iter().chain(user).chain([password]).collect();
+    let request = Secret::command(&words);
+    PeerExchange::new(socket, &request, timeout_of(node)).line().await
 }
 
 /// The reply of another node: a string, or the text of an error.

@@ -248,12 +248,12 @@ impl<'a> PrimaryLink<'a> {
         let config = &live.config.replication;
         let reached = history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset));
         planted!(PsyncOffByOne, let reached = reached.map(|(id, offset)| (id, offset - 1)));
-        let secret = live.settings.text(ConfigKey::GroupSecret);
+        let secret = live.settings.secret(ConfigKey::GroupSecret).unwrap_or_default();
         // While a group gets its first secret, the primary may or may not have it, so every other attempt tries it.
         let attempts = self.node.store.replication.peers().upstream.as_ref().map_or(0, |upstream| upstream.attempts.0);
         let coming = live
             .settings
-            .filled(ConfigKey::GroupSecondSecret)
+            .secret(ConfigKey::GroupSecondSecret)
             .filter(|_| secret.is_empty() && attempts.is_multiple_of(2));
         let ticket =
             self.node.group.view().and_then(|view| MemberTicket::issue(&view, coming.as_ref().unwrap_or(&secret)));

@@ -8,6 +8,7 @@ use simurgh_protocol::config::{
     Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, Given, LineError,
 };
 use simurgh_protocol::glob;
+use simurgh_protocol::secret::Secret;
 
 use crate::folder::parent_of;
 use crate::sources::{Sources, path_of, shown};
@@ -62,7 +63,7 @@ pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
     let stdin = sources.stdin.then(|| ("standard input".to_owned(), read_stdin()));
     for (name, text) in file.into_iter().chain(stdin) {
         match text {
-            Ok(text) => reader.file(&name, &text),
+            Ok(text) => reader.file(&name, &Secret::from(text)),
             Err(reason) => {
                 loading.errors.push(LineError { origin: ConfigSource::CommandLine, text: name.into(), reason })
             }
@@ -124,7 +125,7 @@ impl ConfigLoader {
             Ok((line, Applied::WithoutMeaning(reason))) => {
                 let name = line.words.first().map(|name| String::from_utf8_lossy(name).into_owned());
                 let name = name.unwrap_or_default();
-                self.without_meaning.push(WithoutMeaning { origin: line.origin, name, reason });
+                self.without_meaning.push(WithoutMeaning { origin: line.origin.clone(), name, reason });
             }
             Err(error) => self.errors.push(error),
         }
@@ -137,7 +138,7 @@ impl ConfigLoader {
             return;
         }
         let path = path_of(&self.settings.text(ConfigKey::Dir)).join(path_of(&name));
-        if let Err(reason) = read_file(&path).and_then(|text| self.settings.load_users(&text)) {
+        if let Err(reason) = read_file(&path).and_then(|text| self.settings.load_users(&Secret::from(text))) {
             self.errors.push(self.settings.error_at(ConfigKey::AclFile, &reason));
         }
     }
@@ -196,7 +197,9 @@ fn read_file(path: &Path) -> Result<Vec<u8>, String> {
         format!("can't open config file '{}': {text}", shown(path))
     };
     let file = std::fs::File::open(path).map_err(explain)?;
-    let mut text = Vec::new();
+    // A buffer that grows would leave copies of passwords.
+    let length = file.metadata().map_or(0, |metadata| metadata.len().min(FILE_BYTES_MAX));
+    let mut text = Vec::with_capacity(length as usize + 1);
     let read = file.take(FILE_BYTES_MAX + 1).read_to_end(&mut text).map_err(explain)?;
     if read as u64 > FILE_BYTES_MAX {
         return Err(format!("config file '{}' is larger than {FILE_BYTES_MAX} bytes", shown(path)));

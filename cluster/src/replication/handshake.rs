@@ -4,7 +4,7 @@
 
 use super::{MemberClaim, PeerError, parse_count};
 use simurgh_protocol::acl::MEMBER_LOGIN;
-use simurgh_protocol::resp::encode_command;
+use simurgh_protocol::secret::Secret;
 use std::collections::VecDeque;
 
 /// Offsets above this are refused, so that counting on from one cannot overflow.
@@ -56,7 +56,7 @@ pub enum HandshakeStep {
 
 /// The requests that are not answered yet.
 pub struct ReplicaHandshake {
-    requests: VecDeque<(&'static str, Vec<u8>)>,
+    requests: VecDeque<(&'static str, Secret)>,
     may_continue: bool,
     is_failover: bool,
     ancestry: String,
@@ -110,9 +110,7 @@ impl ReplicaHandshake {
     }
 
     fn add(&mut self, name: &'static str, words: &[&[u8]]) {
-        let mut request = Vec::new();
-        encode_command(&mut request, [&[name.as_bytes()], words].concat().into_iter());
-        self.requests.push_back((name, request));
+        self.requests.push_back((name, Secret::command(&[&[name.as_bytes()], words].concat())));
     }
 
     /// The request to send now.

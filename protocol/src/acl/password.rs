@@ -3,6 +3,9 @@
 use super::rule::RuleFault;
 use sha2::{Digest, Sha256};
 
+/// More stack than SHA-256 takes, also without optimisation.
+const DIGEST_STACK_BYTES: usize = 4096;
+
 /// A password's SHA-256, as ACL LIST shows it.
 #[must_use]
 pub fn password_digest(password: &[u8]) -> String {
@@ -15,6 +18,14 @@ pub(super) struct PasswordHash([u8; 32]);
 
 impl PasswordHash {
     pub fn of(password: &[u8]) -> Self {
+        let hash = Self::digest(password);
+        zeroize::zeroize_stack::<DIGEST_STACK_BYTES>();
+        hash
+    }
+
+    /// Leaves copies of the password in its own stack frame and below.
+    #[inline(never)]
+    fn digest(password: &[u8]) -> Self {
         Self(Sha256::digest(password).into())
     }
 

@@ -128,7 +128,8 @@ fn known(word: &[u8]) -> Option<&'static str> {
 
 /// A copy of `args` whose first word is `name`. The ranges count from `offset`; `None` if they do not fit 32 bits.
 pub fn with_name(name: &str, args: &Args<'_>, offset: usize) -> Option<(Vec<u8>, Vec<Range>)> {
-    let (mut bytes, mut ranges) = (Vec::new(), Vec::with_capacity(args.len()));
+    let mut bytes = Vec::with_capacity(name.len() + args.from(1).map(<[u8]>::len).sum::<usize>());
+    let mut ranges = Vec::with_capacity(args.len());
     for word in std::iter::once(name.as_bytes()).chain(args.from(1)) {
         let start = u32::try_from(offset + bytes.len()).ok()?;
         ranges.push(Range { start, length: u32::try_from(word.len()).ok()? });

@@ -1,8 +1,10 @@
 //! Configuration files as editors save them: with a byte order mark, in UTF-16, or with carriage returns for line ends.
 
+use crate::secret::Secret;
+
 /// `text` without a byte order mark, in UTF-8 if it was UTF-16, and with a line feed at each line end.
 #[must_use]
-pub fn plain_text(text: &[u8]) -> Vec<u8> {
+pub fn plain_text(text: &[u8]) -> Secret {
     let mut text = match text {
         [0xff, 0xfe, rest @ ..] => from_utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => from_utf16(rest, u16::from_be_bytes),
@@ -12,7 +14,7 @@ pub fn plain_text(text: &[u8]) -> Vec<u8> {
     if !text.contains(&b'\n') {
         text.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
     }
-    text
+    text.into()
 }
 
 fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {

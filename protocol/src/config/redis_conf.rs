@@ -20,6 +20,7 @@ use super::row::ConfigSupport;
 use super::settings::{ConfigSource, ConfigValues, Given, default_value};
 use super::table::{ConfigKey, Directive};
 use crate::quoted::split_quoted;
+use crate::secret::{Secret, wipe};
 
 /// How deep files may include each other: a file that includes itself ends with an error.
 pub const INCLUDE_DEPTH_MAX: usize = 16;
@@ -46,6 +47,14 @@ impl ConfigLine {
     /// Whether it is a `user` line. Those are applied last, because `acl-pubsub-default` holds wherever it stands.
     pub fn declares_user(&self) -> bool {
         self.words.first().is_some_and(|name| name.eq_ignore_ascii_case(b"user"))
+    }
+}
+
+impl Drop for ConfigLine {
+    /// The line may hold a password.
+    fn drop(&mut self) {
+        wipe(&mut self.text);
+        self.words.iter_mut().for_each(|word| wipe(word));
     }
 }
 
@@ -156,16 +165,16 @@ impl<'a, 'b> ConfigReader<'a, 'b> {
 
     fn include(&mut self, line: ConfigLine, depth: usize) {
         let [_, name] = line.words.as_slice() else {
-            self.lines.push(Err(error(line.origin, &line.text, BAD_DIRECTIVE)));
+            self.lines.push(Err(error(line.origin.clone(), &line.text, BAD_DIRECTIVE)));
             return;
         };
         if depth >= INCLUDE_DEPTH_MAX {
-            self.lines.push(Err(error(line.origin, &line.text, "files include each other too deeply")));
+            self.lines.push(Err(error(line.origin.clone(), &line.text, "files include each other too deeply")));
             return;
         }
         match self.find(&String::from_utf8_lossy(name)) {
-            Ok(files) => files.iter().for_each(|(name, text)| self.read(name, text, depth + 1)),
-            Err(reason) => self.lines.push(Err(error(line.origin, &line.text, &reason))),
+            Ok(files) => files.into_iter().for_each(|(name, text)| self.read(&name, &Secret::from(text), depth + 1)),
+            Err(reason) => self.lines.push(Err(error(line.origin.clone(), &line.text, &reason))),
         }
     }
 }
@@ -379,7 +388,7 @@ mod tests {
             Ok(vec![("b.conf".to_owned(), b"port 2\ntimeout 2\n".to_vec()), ("c.conf".to_owned(), b"hz 20".to_vec())])
         };
         let lines = read_lines("a.conf", b"timeout 1\ninclude x*.conf\nport 3\n", &mut files);
-        let texts: Vec<Vec<u8>> = lines.into_iter().map(|line| line.unwrap().text).collect();
+        let texts: Vec<Vec<u8>> = lines.into_iter().map(|line| line.unwrap().text.clone()).collect();
         assert_eq!(texts, [&b"timeout 1"[..], b"port 2", b"timeout 2", b"hz 20", b"port 3"]);
         assert_eq!(asked, ["x*.conf"]);
 

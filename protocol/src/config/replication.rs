@@ -50,15 +50,13 @@ pub struct LazyFree {
     pub by_command: bool,
 }
 
-/// One field for each directive.
+/// One field for each directive but `masterauth`: some copies of this live as long as the process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicationConfig {
     /// `replicaof`.
     pub primary: Option<HostPort>,
     /// `masteruser`.
     pub user: Option<Vec<u8>>,
-    /// `masterauth`.
-    pub password: Option<Vec<u8>>,
     /// `min-replicas-to-write`, or 0 if `min-replicas-max-lag` switches it off.
     pub replicas_min: u64,
     /// `min-replicas-max-lag`.
@@ -112,7 +110,6 @@ impl ConfigValues {
         ReplicationConfig {
             primary: self.primary(),
             user: self.filled(ConfigKey::MasterUser),
-            password: self.filled(ConfigKey::MasterAuth),
             replicas_min: if self.number::<u64>(ConfigKey::MinReplicasMaxLag) == 0 {
                 0
             } else {

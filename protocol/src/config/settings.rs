@@ -12,6 +12,7 @@ use super::value::{ConfigValue, ValueError, parse, split_single};
 use crate::acl::AclUsers;
 use crate::command::Renames;
 use crate::glob;
+use crate::secret::{SecretWords, wipe};
 
 /// The value of every key and where it came from.
 #[derive(Debug, Clone, PartialEq)]
@@ -35,6 +36,15 @@ pub struct ConfigValues {
 struct ConfigEntry {
     value: ConfigValue,
     origin: ConfigSource,
+}
+
+impl Drop for ConfigEntry {
+    /// Some texts are passwords.
+    fn drop(&mut self) {
+        if let ConfigValue::Text(text) = &mut self.value {
+            wipe(text);
+        }
+    }
 }
 
 /// Where a value came from.
@@ -190,6 +200,9 @@ impl ConfigValues {
     fn set_entry(&mut self, key: ConfigKey, entry: ConfigEntry) {
         let is_text = matches!(entry.value, ConfigValue::Text(_) | ConfigValue::Words(_));
         self.entries.set(key as usize, entry);
+        if key.row().secret {
+            self.entries.merge();
+        }
         if is_text {
             self.names = Arc::new(ConfigNames::of(self));
         }
@@ -205,7 +218,7 @@ impl ConfigValues {
         &self.entry(key).value
     }
 
-    /// The value of `key` as text.
+    /// The value of `key` as text. The copy is not wiped: see [`Self::secret`].
     pub fn text(&self, key: ConfigKey) -> Vec<u8> {
         self.value(key).text(key.row().kind)
     }
@@ -220,11 +233,8 @@ impl ConfigValues {
     pub fn put(&mut self, key: ConfigKey, given: Given<'_>, origin: ConfigSource) -> Result<(), ValueError> {
         let row = key.row();
         let current = self.entry(key);
-        let words: &[Vec<u8>] = match given {
-            Given::Whole(text) if !row.kind.takes_words() => &[text.to_vec()],
-            Given::Whole(_) | Given::Words(_) => &given.words(row.kind),
-        };
-        let mut value = parse(row.name, row.kind, words, Some(&current.value))?;
+        let words = SecretWords::new(given.words(row.kind));
+        let mut value = parse(row.name, row.kind, &words, Some(&current.value))?;
         if let ConfigSupport::Refused(reason) = row.state
             && origin == ConfigSource::Client
             && value != default_value(key)
@@ -356,7 +366,7 @@ impl ConfigValues {
             {
                 Some((key, reason))
             }
-            ConfigSupport::Works if key == ConfigKey::RequirePass && self.filled(key).is_some() && self.users.is_open() => {
+            ConfigSupport::Works if key == ConfigKey::RequirePass && self.secret(key).is_some() && self.users.is_open() => {
                 Some((key, "'user default ... nopass' overrides it, as in Redis, so NO password is asked for; remove that line"))
             }
             ConfigSupport::NoMeaning(_) | ConfigSupport::Works | ConfigSupport::Refused(_) => None,

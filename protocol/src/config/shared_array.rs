@@ -38,9 +38,10 @@ impl<T: Clone, const N: usize> SharedArray<T, N> {
         }
     }
 
+    /// Lets go of the shared items that were replaced.
     #[cold]
     #[inline(never)]
-    fn merge(&mut self) {
+    pub fn merge(&mut self) {
         let items = Arc::make_mut(&mut self.shared);
         self.replaced.drain(..).for_each(|(at, item)| items[at] = item);
         self.filter = 0;

@@ -2,6 +2,7 @@
 //! without a field is read from the values by its [`ConfigKey`].
 
 use super::cpu_list::parse_cpu_list;
+use crate::secret::Secret;
 use std::sync::Arc;
 
 use super::choices::{AppendFsync, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
@@ -332,8 +333,14 @@ impl ConfigValues {
     /// The value of a key that is a text, unless it is empty.
     #[inline]
     pub fn filled(&self, key: ConfigKey) -> Option<Vec<u8>> {
+        debug_assert!(!key.row().secret, "a copy of {} must be wiped", key.row().name);
         let ConfigValue::Text(text) = self.value(key) else { other_kind(key) };
         (!text.is_empty()).then(|| text.clone())
+    }
+
+    /// The value of a key that is a password, unless it is empty.
+    pub fn secret(&self, key: ConfigKey) -> Option<Secret> {
+        Some(Secret::from(self.bytes(key))).filter(|secret| !secret.is_empty())
     }
 
     /// The value of a key that is a list of words.

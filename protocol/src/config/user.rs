@@ -39,7 +39,7 @@ impl ConfigValues {
         if *self.origin(ConfigKey::RequirePass) == ConfigSource::Client
             || !self.declared_users.contains_key(DEFAULT_USER)
         {
-            self.users.set_default_password(&self.text(ConfigKey::RequirePass));
+            self.users.set_default_password(&self.secret(ConfigKey::RequirePass).unwrap_or_default());
         }
     }
 
@@ -52,7 +52,7 @@ impl ConfigValues {
     }
 
     fn implied_users(&self) -> AclUsers {
-        AclUsers::new(&self.text(ConfigKey::RequirePass))
+        AclUsers::new(&self.secret(ConfigKey::RequirePass).unwrap_or_default())
     }
 
     /// The `user` lines for CONFIG REWRITE. `default` gets none while `requirepass` says all about it, so that an edit

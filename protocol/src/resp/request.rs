@@ -13,6 +13,7 @@
 use super::args::{Args, Range};
 use super::small::{SMALL_BULK_MAX, small_request};
 use crate::quoted::split_quoted;
+use crate::secret::{SecretWords, reserve};
 
 /// The longest inline request, and the longest header line of a multibulk request, in bytes.
 const INLINE_MAX: usize = 64 * 1024;
@@ -281,13 +282,15 @@ impl RequestParser {
         buffer: &mut Vec<u8>,
         ranges: &mut Vec<Range>,
     ) -> Result<Option<Request>, ProtocolError> {
-        let words = split_quoted(line).map_err(|_| ProtocolError::UnbalancedQuotes)?;
+        let words = SecretWords::new(split_quoted(line).map_err(|_| ProtocolError::UnbalancedQuotes)?);
         if words.is_empty() {
             return Ok(None);
         }
         let (start, args_from) = (buffer.len(), ranges.len());
+        // Growing later could leave a copy of a password.
+        reserve(buffer, line.len() + "$65536\r\n\r\n".len() * (words.len() + 1));
         super::reply::write_header(buffer, b'*', words.len());
-        for word in &words {
+        for word in words.iter() {
             if word.len() > ARGUMENT_MAX || buffer.len() + word.len() > OFFSET_MAX {
                 return Err(ProtocolError::InlineTooBig);
             }

@@ -9,6 +9,8 @@ mod proxies;
 mod revocation;
 mod secrets;
 mod user_files;
+#[cfg(target_os = "linux")]
+mod wiping;
 
 use crate::service::site::Site;
 use simurgh_tests::client::TestClient;

@@ -27,7 +27,7 @@ impl Login {
     /// The login with which a connection begins.
     pub fn new(node: &Node, certificate: Option<&CertificateFacts>) -> Self {
         let settings = &node.configuration.current().settings;
-        if settings.filled(ConfigKey::GroupSentinelPassword).is_none() {
+        if settings.secret(ConfigKey::GroupSentinelPassword).is_none() {
             return Self::NotNeeded;
         }
         let user = certificate.and_then(|certificate| certified_user(settings, certificate));
@@ -44,7 +44,7 @@ impl Login {
     ) -> Result<(), &'static str> {
         let settings = &node.configuration.current().settings;
         // Clients often send the password of the data to Sentinels that have none.
-        let Some(own) = settings.filled(ConfigKey::GroupSentinelPassword) else {
+        let Some(own) = settings.secret(ConfigKey::GroupSentinelPassword) else {
             *self = Self::NotNeeded;
             return Ok(());
         };

@@ -2,6 +2,7 @@
 
 use simurgh_cluster::group::MemberTicket;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_protocol::secret::Secret;
 use simurgh_store::control::group::GroupHandle;
 
 /// The reply to a ticket that is not accepted.
@@ -32,6 +33,7 @@ impl MemberLogin {
 }
 
 /// `group-secret`, which may be empty, and `group-second-secret` if there is one.
-pub(crate) fn accepted_secrets(settings: &ConfigValues) -> impl Iterator<Item = Vec<u8>> + use<> {
-    std::iter::once(settings.text(ConfigKey::GroupSecret)).chain(settings.filled(ConfigKey::GroupSecondSecret))
+pub(crate) fn accepted_secrets(settings: &ConfigValues) -> impl Iterator<Item = Secret> + use<> {
+    let first = settings.secret(ConfigKey::GroupSecret).unwrap_or_default();
+    std::iter::once(first).chain(settings.secret(ConfigKey::GroupSecondSecret))
 }

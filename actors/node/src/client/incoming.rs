@@ -9,6 +9,7 @@ use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, Re
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::Layout;
 use simurgh_store::shard::placement::{KeyPlace, Placement, place_request};
+use simurgh_store::stats::redaction::takes_password;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
@@ -68,6 +69,8 @@ pub struct Incoming {
     recent: [Option<(RequestHead, DataCommand)>; 2],
     /// The version of the plug-ins among which the batch was looked up.
     plugins_version: u64,
+    /// A request of this batch may hold a password (`secrets.rs`).
+    has_secret: bool,
     /// A protocol error, reported after the requests before it have run.
     pub error: Option<ProtocolError>,
 }
@@ -103,6 +106,7 @@ impl Deref for LentIncoming {
             stands_aside_until_ns: 0,
             recent: [None; 2],
             plugins_version: 0,
+            has_secret: false,
             error: None,
         };
         self.0.as_deref().unwrap_or(&NONE)
@@ -255,6 +259,7 @@ impl Incoming {
     #[inline(always)]
     pub fn release(&mut self) {
         debug_assert!(self.next >= self.requests.len());
+        self.wipe_secrets();
         let was_full = self.requests.len() >= Knob::Batch.or(BATCH_MAX) || self.ahead.len() >= BATCH_KEYS_MAX;
         self.requests.clear();
         self.ahead.clear();
@@ -386,6 +391,7 @@ impl Incoming {
             Prepared { request, source: buffer, needs_fiber: false, found, plain: None, placement: Placement::NOWHERE };
         if let Lookup::Found(command) = found {
             prepared.needs_fiber = command.may_suspend();
+            self.has_secret |= takes_password(command);
             prepared.placement = place_request(command, &args, layout, &mut |hash| {
                 if self.ahead.len() < AHEAD_MAX {
                     self.ahead.push(hash);
@@ -413,4 +419,5 @@ impl Incoming {
 mod large;
 mod plugins;
 mod renamed;
+mod secrets;
 mod waiting;

@@ -9,6 +9,7 @@ use crate::registry::shared::ClientShared;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::secret::{reserve, wipe_spare};
 use simurgh_protocol::shared_bytes::is_worth_moving;
 use simurgh_protocol::{Reply, planted, sometimes};
 use std::io::{self, IoSlice};
@@ -43,6 +44,8 @@ pub struct Output {
     pub(crate) due_at: usize,
     /// A script has the replies, and the buffer is that of its commands.
     is_lent: bool,
+    /// The buffer is wiped once it is sent.
+    has_secret: bool,
 }
 
 /// A client's replies while a script adds its result to them.
@@ -81,7 +84,7 @@ fn output_pause(config: &Config) -> usize {
 impl Output {
     pub(super) fn new(buffer: Reply) -> Self {
         let (mode, pushes, holds) = Default::default();
-        Self { buffer, mode, pushes, holds, sent: 0, due_at: 0, is_lent: false }
+        Self { buffer, mode, pushes, holds, sent: 0, due_at: 0, is_lent: false, has_secret: false }
     }
 
     /// Takes a step of CLIENT REPLY, such as [`ReplyMode::end`], which may drop replies.
@@ -107,6 +110,12 @@ impl Output {
 
     pub(crate) fn is_lent(&self) -> bool {
         self.is_lent
+    }
+
+    /// Makes room for a reply that holds a password.
+    pub fn expect_secret(&mut self, bytes_max: usize) {
+        self.has_secret = true;
+        reserve(self.buffer.buffer(), bytes_max);
     }
 
     /// Whether the next byte to send waits for a position of the log.
@@ -192,6 +201,10 @@ impl Output {
         self.sent += count;
         if self.sent == self.buffer.len() {
             self.buffer.buffer().clear();
+            if self.has_secret {
+                self.has_secret = false;
+                wipe_spare(self.buffer.buffer());
+            }
         } else if is_worth_moving(self.sent, self.buffer.len() - self.sent) {
             self.buffer.drop_sent(self.sent);
         } else {

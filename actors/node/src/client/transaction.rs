@@ -4,9 +4,11 @@ use crate::client::Client;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::Range;
+use simurgh_protocol::secret::{reserve, wipe};
 use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN};
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::{Shards, WatchFlag};
+use simurgh_store::stats::redaction::takes_password;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -28,6 +30,16 @@ pub struct Transaction {
     pub database: Option<usize>,
     needs_memory: bool,
     needs_fiber: bool,
+    /// A queued command may hold a password.
+    has_secret: bool,
+}
+
+impl Drop for Transaction {
+    fn drop(&mut self) {
+        if self.has_secret {
+            wipe(&mut self.buffer);
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -61,6 +73,10 @@ impl Transaction {
             .find_map(|word| request.filled_by(word));
         // Ranges have 32 bits.
         let kept = kept.filter(|kept| u32::try_from(kept.len()).is_ok());
+        self.has_secret |= takes_password(command);
+        if self.has_secret && kept.is_none() {
+            reserve(&mut self.buffer, args.from(0).map(<[u8]>::len).sum());
+        }
         for word in args.from(0) {
             let start = if let Some(kept) = &kept {
                 word.as_ptr().addr() - kept.as_ptr().addr()
@@ -216,7 +232,8 @@ mod tests {
     #[test]
     fn words_queued_beyond_4_gib_are_the_words_that_run() {
         // Zeroed pages that are never touched take no memory.
-        let mut transaction = Transaction { buffer: vec![0; (1 << 32) + 100], ..Transaction::default() };
+        let mut transaction = Transaction::default();
+        transaction.buffer = vec![0; (1 << 32) + 100];
         transaction.buffer.truncate((1 << 32) - 4);
         for line in ["SET a 1", "SET b 2"] {
             with_words(line, |args| {

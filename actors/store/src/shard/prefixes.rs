@@ -4,6 +4,7 @@ use super::{Effort, ShardMailbox, ShardMessage};
 use crate::configuration::Live;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::ShardSet;
+use simurgh_protocol::acl::PrefixCounters;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::Shard;
 use std::sync::Arc;
@@ -22,10 +23,10 @@ pub struct PrefixCount {
     counted: Lock<Counted>,
 }
 
-/// The shards whose last step has found all their keys counted, and the settings that this holds for.
+/// The shards whose last step has found all their keys counted, and the prefixes that this holds for.
 #[derive(Debug, Default)]
 struct Counted {
-    live: Option<Arc<Live>>,
+    prefixes: Option<PrefixCounters>,
     shards: ShardSet,
 }
 
@@ -60,8 +61,8 @@ impl PrefixCount {
     /// The count begins anew if `live` has other prefixes.
     fn counted_under(&self, live: &Arc<Live>) -> LockGuard<'_, Counted> {
         let mut counted = self.counted.lock();
-        if !counted.live.as_ref().is_some_and(|known| Arc::ptr_eq(&known.prefixes, &live.prefixes)) {
-            *counted = Counted { live: Some(live.clone()), shards: ShardSet::EMPTY };
+        if !counted.prefixes.as_ref().is_some_and(|known| Arc::ptr_eq(known, &live.prefixes)) {
+            *counted = Counted { prefixes: Some(live.prefixes.clone()), shards: ShardSet::EMPTY };
         }
         counted
     }

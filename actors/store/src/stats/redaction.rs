@@ -12,6 +12,17 @@ pub fn shown<'a>(command: Command, args: &Args<'a>, index: usize) -> &'a [u8] {
     if is_secret(command, args, index) { REDACTED } else { args.at(index) }
 }
 
+/// Whether a request with this command can give the server a password.
+#[inline]
+pub fn takes_password(command: Command) -> bool {
+    use ServerCommand::{AclSetuser, ConfigSet, Migrate};
+    matches!(
+        command,
+        Command::Connection(ConnectionCommand::Auth | ConnectionCommand::Hello)
+            | Command::Server(AclSetuser | ConfigSet | Migrate)
+    )
+}
+
 /// Whether the command's arguments are another request.
 fn quotes_request(command: Command) -> bool {
     [ConnectionCommand::CommandGetkeys, ConnectionCommand::CommandGetkeysandflags]

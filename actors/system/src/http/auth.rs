@@ -9,6 +9,7 @@ use simurgh_node::access::tls::certified_user;
 use simurgh_node::side_port::SidePortDenial;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::Command;
+use simurgh_protocol::secret::Secret;
 use std::sync::Arc;
 
 /// Admits a request that reveals as much as `command`. It counts as one command towards the user's rate limit.
@@ -57,7 +58,7 @@ fn challenge() -> HttpResponse {
 fn authenticate(
     node: &Node,
     request: &HttpRequest,
-    offered: Option<Option<(Vec<u8>, Vec<u8>)>>,
+    offered: Option<Option<(Vec<u8>, Secret)>>,
 ) -> Option<Arc<AclUser>> {
     let settings = &node.configuration.current().settings;
     let Some(credentials) = offered else {
@@ -75,18 +76,18 @@ fn authenticate(
 }
 
 /// The name and the password. An empty name means `default`, as in a `redis://` URL.
-fn basic_credentials(header: &str) -> Option<(Vec<u8>, Vec<u8>)> {
+fn basic_credentials(header: &str) -> Option<(Vec<u8>, Secret)> {
     let (_, encoded) = header.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))?;
-    let mut buffer = vec![0; encoded.len()];
+    let mut buffer = Secret::from(vec![0; encoded.len()]);
     let mut parts = Base64::decode(encoded.trim(), &mut buffer).ok()?.splitn(2, |&byte| byte == b':');
     let name = parts.next().filter(|name| !name.is_empty()).unwrap_or(DEFAULT_USER);
-    Some((name.to_vec(), parts.next()?.to_vec()))
+    Some((name.to_vec(), parts.next()?.to_vec().into()))
 }
 
 /// The name and the password as two words in Base64. Unlike Basic authentication, this allows a colon in the name.
-fn console_credentials(header: &str) -> Option<(Vec<u8>, Vec<u8>)> {
+fn console_credentials(header: &str) -> Option<(Vec<u8>, Secret)> {
     let (name, password) = header.split_once(' ').unwrap_or((header, ""));
-    Some((Base64::decode_vec(name).ok()?, Base64::decode_vec(password).ok()?))
+    Some((Base64::decode_vec(name).ok()?, Base64::decode_vec(password).ok()?.into()))
 }
 
 /// Adds a refusal to ACL LOG and the audit trail.

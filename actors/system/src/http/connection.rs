@@ -10,6 +10,7 @@ use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::secret::wipe;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +82,7 @@ async fn read_request(
 ) -> io::Result<Result<HttpRequest, HttpResponse>> {
     loop {
         if let Some(outcome) = HttpRequest::take_from(input, peer).transpose() {
-            return Ok(outcome);
+            return Ok(outcome.inspect_err(|_| wipe(input)));
         }
         if stream.read_into(input).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());

@@ -3,6 +3,7 @@
 use super::response::HttpResponse;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::net::{Address, PeerAddress};
+use simurgh_protocol::secret::{wipe, wipe_spare};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
@@ -41,6 +42,13 @@ pub(super) struct HttpRequest {
     headers: Vec<(String, String)>,
 }
 
+impl Drop for HttpRequest {
+    /// A header may hold a password.
+    fn drop(&mut self) {
+        self.headers.drain(..).for_each(|(_, value)| wipe(&mut value.into_bytes()));
+    }
+}
+
 impl HttpRequest {
     /// Removes the first request from `input`; `None` if it is incomplete.
     pub fn take_from(input: &mut Vec<u8>, peer: &Arc<HttpPeer>) -> Result<Option<Self>, HttpResponse> {
@@ -64,6 +72,7 @@ impl HttpRequest {
         let request = Self::new(&parsed, method, peer.clone());
         request.check()?;
         input.drain(..length);
+        wipe_spare(input);
         Ok(Some(request))
     }
 
@@ -71,8 +80,9 @@ impl HttpRequest {
         let headers =
             parsed.headers.iter().map(|header| (header.name.into(), String::from_utf8_lossy(header.value).into()));
         let path = parsed.path.and_then(|target| target.split('?').next()).unwrap_or_default().to_owned();
-        let request = Self { peer, path, method, keeps_alive: false, headers: headers.collect() };
-        Self { keeps_alive: parsed.version == Some(1) && !request.has_token("connection", "close"), ..request }
+        let mut request = Self { peer, path, method, keeps_alive: false, headers: headers.collect() };
+        request.keeps_alive = parsed.version == Some(1) && !request.has_token("connection", "close");
+        request
     }
 
     fn check(&self) -> Result<(), HttpResponse> {

@@ -82,6 +82,12 @@ pub struct IdentityFiles {
     pub passphrase: Vec<u8>,
 }
 
+impl Drop for IdentityFiles {
+    fn drop(&mut self) {
+        pkcs8::der::zeroize::Zeroize::zeroize(&mut self.passphrase);
+    }
+}
+
 /// Whether clients must present a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientCertificates {

@@ -12,7 +12,7 @@ impl Incoming {
     #[cold]
     pub fn share_buffer(&mut self) -> RequestBuffer {
         let longest = self.requests.iter().flat_map(|request| self.args(request).from(0)).map(<[u8]>::len).max();
-        if !RequestBuffer::is_worth_keeping(longest.unwrap_or(0), self.buffer.len()) {
+        if self.has_secret || !RequestBuffer::is_worth_keeping(longest.unwrap_or(0), self.buffer.len()) {
             return RequestBuffer::default();
         }
         let mut rest = self.buffer.split_off(std::mem::take(&mut self.start));

@@ -3,6 +3,7 @@
 use super::{Incoming, Prepared};
 use simurgh_protocol::command::{Lookup, Naming, Renames, with_name};
 use simurgh_protocol::resp::{Limits, Request};
+use simurgh_protocol::secret::{Secret, reserve};
 use simurgh_storage::Layout;
 use simurgh_store::shard::placement::Placement;
 
@@ -34,7 +35,8 @@ impl Incoming {
     fn restore_name(&mut self, prepared: &Prepared, original: &str, layout: &Layout) -> Option<Prepared> {
         let (start, args_from) = (self.inline.len(), self.ranges.len());
         let (bytes, ranges) = with_name(original, &self.args(prepared), start)?;
-        self.inline.extend(bytes);
+        reserve(&mut self.inline, bytes.len());
+        self.inline.extend_from_slice(&Secret::from(bytes));
         self.ranges.extend(ranges);
         let request = Request { start, end: self.inline.len(), args_from, canonical: false, ..prepared.request };
         self.push(request, true, layout);

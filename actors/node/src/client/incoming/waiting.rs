@@ -26,7 +26,9 @@ impl Incoming {
             Some(_) => return,
         };
         if self.error.is_none() && in_large.len() + self.buffer.len() - start <= PACKED_BYTES.max(self.memory() / 4) {
-            *self = Self { buffer: [in_large, &self.buffer[start..]].concat(), ..Self::default() };
+            let buffer = [in_large, &self.buffer[start..]].concat();
+            self.wipe_secrets();
+            *self = Self { buffer, ..Self::default() };
         }
     }
 }

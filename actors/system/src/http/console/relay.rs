@@ -13,6 +13,7 @@ use simurgh_kernel::interruption::first_of;
 use simurgh_kernel::net::{AcceptedSocket, AsyncRead, AsyncWrite, NetStream, ReadExt, WriteExt, split};
 use simurgh_kernel::sync::Mutex;
 use simurgh_kernel::time;
+use simurgh_protocol::secret::{Secret, wipe};
 use std::future::pending;
 use std::io;
 use std::time::Duration;
@@ -53,7 +54,7 @@ async fn copy_requests(
     mut client: impl AsyncWrite + Unpin,
     browser: &FrameWriter<impl AsyncWrite + Unpin>,
 ) -> io::Result<()> {
-    let mut room = vec![0; PIECE_BYTES];
+    let mut room = Secret::from(vec![0; PIECE_BYTES]);
     loop {
         match frames.read_piece(&mut room).await? {
             (FrameOpcode::Binary, piece) => {
@@ -61,6 +62,9 @@ async fn copy_requests(
                     // The other direction ends the relay, after the reply that says why the client was closed.
                     return pending().await;
                 }
+                // The page signs in with AUTH, and may stay open for long.
+                let length = piece.len();
+                wipe(&mut room[..length]);
             }
             (FrameOpcode::Ping, payload) => browser.send(FrameOpcode::Pong, payload).await?,
             (FrameOpcode::Pong, _) => {}
@@ -73,7 +77,7 @@ async fn copy_replies(
     mut client: impl AsyncRead + Unpin,
     browser: &FrameWriter<impl AsyncWrite + Unpin>,
 ) -> io::Result<()> {
-    let mut room = vec![0; PIECE_BYTES];
+    let mut room = Secret::from(vec![0; PIECE_BYTES]);
     loop {
         match time::timeout(PING_AFTER, client.read(&mut room)).await {
             Ok(Ok(0) | Err(_)) => return Ok(()),
