@@ -36,6 +36,7 @@ fn sign_ins_refusals_and_dangerous_commands_are_recorded_in_order() {
 fn a_command_that_fails_after_a_wait_is_recorded_as_failed() {
     let mut site = Site::new("ours");
     let mut client = site.start("--audit-file audit");
+    ok(&mut client, "SET loaded 1");
     site.write("dump.rdb/in-the-way", "");
     assert_has(&ask(&mut client, "SAVE"), "ERR");
     wait_until("the failure", || site.read("audit").contains(r#""event":"failed","user":"default","command":"save""#));
