@@ -158,7 +158,7 @@ pub fn start(config: &Config) -> anyhow::Result<()> {
     });
     let _ = QUEUES.set(queues);
     let writer = QueueWriter(text, Level::INFO);
-    IS_JSON.store(config.log_format == LogFormat::Json, Relaxed);
+    choose_format(config);
     if is_redirected(config) || IS_JSON.load(Relaxed) {
         log_panics();
     }
@@ -202,6 +202,11 @@ pub fn report_fatal(error: &anyhow::Error) {
     } else {
         let _ = writeln!(io::stderr(), "\n{error}");
     }
+}
+
+/// Sets the format of [`report_fatal`] too, which may be needed before the log starts.
+pub fn choose_format(config: &Config) {
+    IS_JSON.store(config.log_format == LogFormat::Json, Relaxed);
 }
 
 /// Applies the directives that may change while the server runs.

@@ -17,7 +17,7 @@ use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config};
 use simurgh_system::offline::RecoveryError;
 use simurgh_system::{NodeOptions, Running, StartError, start_node_with};
-use simurgh_tools::load::load;
+use simurgh_tools::load::load_all;
 use simurgh_tools::other_server;
 use simurgh_tools::sources::Sources;
 use std::os::fd::AsFd;
@@ -41,7 +41,11 @@ pub fn serve(sources: &Sources, lifeline: Option<UnixStream>, small_pages: Small
             if simurgh_kernel::os::IS_LINUX { ". The socket unit needs ListenStream and Accept=no" } else { "" };
         anyhow!("cannot use the sockets of the service manager: {error}{advice}")
     })?;
-    let mut loaded = load(sources)?;
+    let (mut loaded, errors) = load_all(sources);
+    logging::choose_format(&loaded.settings.config());
+    if let Some(error) = errors.into_iter().next() {
+        return Err(error.into());
+    }
     let cache_warning = cache::imply(&mut loaded.settings, sources);
     let config = loaded.settings.config();
     service::ignore_harmless_signals();

@@ -74,3 +74,12 @@ fn options_stand_anywhere_and_a_moment_needs_no_quotes() {
         ["upgrade", "--probation", "1", "/missing", "--probation=2", "--no-verify", "--no-verify", "--dir", "-d"];
     assert_has(&failing_tool(&repeated), "/missing");
 }
+
+#[test]
+fn an_error_in_the_configuration_has_the_format_of_the_log() {
+    let mut site = Site::new("ours");
+    site.write("redis.conf", "maxclients many\nlog-format json\n");
+    let output = site.refusal("redis.conf");
+    assert!(output.starts_with('{') && output.lines().count() == 1, "{output}");
+    assert_has(&output, "maxclients many");
+}
