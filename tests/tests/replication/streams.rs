@@ -88,6 +88,22 @@ fn our_streams_arrive_whole_in_redis_8_8() {
 
 #[test]
 #[ignore = "needs the oracles"]
+fn a_message_with_an_automatic_id_is_still_a_duplicate_after_a_move() {
+    let long = format!("{} {}", "f".repeat(300), "v".repeat(5000));
+    let many = Vec::from_iter((0..50).map(|number| format!("f{number} {}", "v".repeat(1 + number * 7)))).join(" ");
+    let messages = ["a b", "ab c", "a bc", "a b a b", "a b c d e f", &long, &many];
+    for (from, to) in [("redis-8.8", "ours"), ("ours", "redis-8.8")] {
+        let (mut old, mut new) = (Peer::of(from, ""), Peer::of(to, ""));
+        let add_all = |peer: &mut Peer| messages.map(|pairs| peer.ask(&format!("XADD x IDMPAUTO p * {pairs}")));
+        let ids = add_all(&mut old);
+        let RespValue::Bulk(payload) = everything::ask(&mut old.client, &["DUMP", "x"]).unwrap() else { panic!() };
+        everything::ask(&mut new.client, &[b"RESTORE".as_slice(), b"x", b"0", &payload]).unwrap();
+        assert_eq!(add_all(&mut new), ids, "from {from}");
+    }
+}
+
+#[test]
+#[ignore = "needs the oracles"]
 fn an_older_replica_keeps_its_data_and_is_told_the_key() {
     let mut primary = Peer::ours("");
     primary.ask("XADD orders IDMP p i * f v");

@@ -13,7 +13,7 @@ use simurgh_values::primitives::key_hash::{Key, KeyHasher};
 use simurgh_values::stream::{ProducerLimits, Producers, Stream, StreamId};
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
-use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
+use xxhash_rust::xxh3::xxh3_128;
 
 /// XADD's option `IDMP` or `IDMPAUTO`.
 #[derive(Clone, Copy, Debug)]
@@ -56,13 +56,20 @@ impl IdempotentOption {
     }
 }
 
-/// A hash of fields and values that does not depend on the order of the pairs. Files hold it, so it must never change.
+/// A hash of fields and values that does not depend on the order of the pairs. It equals the id that Redis 8.8 shows in DUMP, so a
+/// message is still a duplicate after a move. Files hold it, so it must never change.
 fn content_id(args: &Args<'_>, pairs_at: usize) -> [u8; 16] {
-    let pair_hashes = (pairs_at..args.len()).step_by(2).map(|at| {
-        let parts = [xxh3_128(args.at(at)).to_le_bytes(), xxh3_128(args.at(at + 1)).to_le_bytes()];
-        xxh3_128_with_seed(parts.as_flattened(), 1)
-    });
-    pair_hashes.fold(0, u128::wrapping_add).to_le_bytes()
+    let (mut low_sum, mut high_sum, mut xor) = (0_u64, 0_u64, 0_u128);
+    for at in (pairs_at..args.len()).step_by(2) {
+        let field = args.at(at);
+        let hash = xxh3_128(&[field, &(field.len() as u64).to_le_bytes(), args.at(at + 1)].concat());
+        low_sum = low_sum.wrapping_add(hash as u64);
+        high_sum = high_sum.wrapping_add((hash >> 64) as u64);
+        xor ^= hash;
+    }
+    let low = low_sum ^ ((xor >> 64) as u64).rotate_left(1);
+    let high = high_sum ^ (xor as u64).rotate_left(1);
+    (u128::from(high) << 64 | u128::from(low)).to_le_bytes()
 }
 
 /// A producer's message.
