@@ -27,7 +27,7 @@ pub use wasm::WasmEngine;
 #[cfg(not(feature = "wasm"))]
 pub use without_wasm::WasmEngine;
 
-use simurgh_protocol::command::Command;
+use simurgh_protocol::command::{Command, Lookup, lookup};
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, Reply};
 use std::collections::BTreeSet;
@@ -79,6 +79,11 @@ pub trait Host {
     /// The bytes that a run may add to what its engine held when it began.
     fn memory_max(&self) -> usize {
         MEMORY_MAX
+    }
+
+    /// `redis.acl_check_cmd`: the command that a call with these first two words would run.
+    fn find_command(&self, name: &[u8], subcommand: Option<&[u8]>) -> Lookup {
+        lookup(name, subcommand)
     }
 
     /// `redis.acl_check_cmd`: whether the script's user may run this request. A host without users allows all.

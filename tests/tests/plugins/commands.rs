@@ -88,6 +88,23 @@ fn users_are_checked_for_the_command_its_keys_and_its_calls() {
 }
 
 #[test]
+fn a_script_checks_its_rights_to_the_command_and_its_keys() {
+    let (_server, mut client) = server_with("");
+    load_lua(&mut client, "return 1");
+    ask_ok(&mut client, "ACL SETUSER few on nopass ~a +eval +t.run");
+    ask_ok(&mut client, "AUTH few x");
+    let checks = "return {redis.acl_check_cmd('t.run', 'a'), redis.acl_check_cmd('t.run', 'b')}";
+    assert_eq!(ask(&mut client, &["EVAL", checks, "0"]), "1 Nil");
+}
+
+#[test]
+fn a_script_checks_a_renamed_command_by_the_name_that_it_would_call() {
+    let (_server, mut client) = server_with("--rename-command GET FETCH");
+    assert_eq!(ask(&mut client, &["EVAL", "return redis.acl_check_cmd('fetch', 'k')", "0"]), "1");
+    assert_has(&ask(&mut client, &["EVAL", "return redis.acl_check_cmd('get', 'k')", "0"]), "Invalid command");
+}
+
+#[test]
 #[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn reports_caches_and_events_know_them() {
     let (server, mut client) = server_with("--notify-keyspace-events Ed --slowlog-log-slower-than 0");

@@ -8,7 +8,7 @@ use super::number::format_g;
 use super::raise::{command_error, error_table};
 use crate::{LogLevel, sha1_hex};
 use mlua::{Lua, MultiValue, Table, Value};
-use simurgh_protocol::command::{Lookup, lookup};
+use simurgh_protocol::command::Lookup;
 use simurgh_protocol::resp::{Args, Protocol, Range};
 use std::rc::Rc;
 
@@ -174,7 +174,8 @@ fn acl_check_cmd(lua: &Lua, shared: &EngineShared, values: &MultiValue) -> mlua:
     meter::spend(lua, bytes.len() / BYTES_PER_STEP)?;
     let args = Args::new(&bytes, &ranges);
     let is_permitted = |command| shared.host.with(|host| host.is_permitted(command, &args)).unwrap_or(false);
-    match lookup(args.get(0).ok_or_else(|| command_error(NO_ARGUMENT))?, args.get(1)) {
+    let name = args.get(0).ok_or_else(|| command_error(NO_ARGUMENT))?;
+    match shared.host.with(|host| host.find_command(name, args.get(1))).unwrap_or(Lookup::UnknownCommand) {
         Lookup::Found(command) => Ok(is_permitted(command)),
         Lookup::MissingSubcommand(container) => {
             Ok(container.subcommands.iter().filter_map(|spec| spec.command).all(is_permitted))

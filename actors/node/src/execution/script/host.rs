@@ -167,6 +167,16 @@ impl Host for ScriptHost<'_> {
         self.client.live().config.script_memory_max
     }
 
+    fn find_command(&self, name: &[u8], subcommand: Option<&[u8]>) -> Lookup {
+        let node = &self.client.node;
+        let found = match node.configuration.renames.naming(name) {
+            Naming::Unchanged => lookup(name, subcommand),
+            Naming::Removed => return Lookup::UnknownCommand,
+            Naming::Renamed(original) => return lookup(original.as_bytes(), subcommand),
+        };
+        node.scripting.plugins().table.named(name).map_or(found, |plugin| Lookup::Found(Command::Plugin(plugin)))
+    }
+
     fn is_permitted(&self, command: Command, args: &Args<'_>) -> bool {
         let request = self.client.session.acl_request(command, args);
         self.client.session.identity.user.as_ref().is_none_or(|user| user.check(&request).is_ok())
