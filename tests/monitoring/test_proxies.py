@@ -36,7 +36,7 @@ def start_nginx(spawn, folder, node):
 
 
 def test_the_nginx_example_serves_metrics_and_the_console(start, spawn, tmp_path):
-    port, context = start_nginx(spawn, tmp_path, start(f"--http-hosts {NAME} --http-console yes --requirepass secret"))
+    port, context = start_nginx(spawn, tmp_path, start(f"--http-hosts {NAME} --requirepass secret"))
     host = {"Host": f"{NAME}:{port}"}
     assert get(port, "/metrics", host, context=context).status == 401
     assert "redis_up 1" in get(port, "/metrics", host, user=":secret", context=context).text

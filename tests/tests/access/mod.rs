@@ -5,7 +5,6 @@ mod bad_input;
 mod comparison;
 mod files;
 mod limits;
-mod proxies;
 mod revocation;
 mod secrets;
 mod user_files;

@@ -32,18 +32,15 @@ pub(super) async fn serve(
     let (mut stream, peer) = within(request_wait, idle.wait(open(&server.node, stream, address, is_tls))).await?;
     let mut input = Vec::with_capacity(HEAD_BYTES_MAX);
     loop {
-        let (response, has_body, keeps_alive, sender) =
+        let (response, has_body, keeps_alive) =
             match within(request_wait, idle.wait(read_request(&mut stream, &mut input, &peer))).await? {
-                Ok(mut request) => {
-                    let response = route(server, &mut request).await;
-                    (response, request.method != HttpMethod::Head, request.keeps_alive, request.peer.clone())
-                }
-                Err(refusal) => (refusal, true, false, peer.clone()),
+                Ok(request) => (route(server, &request).await, request.method != HttpMethod::Head, request.keeps_alive),
+                Err(refusal) => (refusal, true, false),
             };
         within(patience, idle.wait(stream.write_all(&response.encode(has_body, keeps_alive)))).await?;
         let is_websocket = response.status == 101;
         if is_websocket {
-            relay(server, &sender, &mut stream, &input, patience).await?;
+            relay(server, &peer, &mut stream, &input, patience).await?;
         }
         if is_websocket || !keeps_alive {
             return within(LINGER, idle.wait(close(stream, input))).await;

@@ -1,10 +1,9 @@
 //! An HTTP/1 request. None may have a body, so a proxy cannot disagree about where a request ends.
 
 use super::response::HttpResponse;
+use simurgh_kernel::net::PeerAddress;
 use simurgh_kernel::net::tls::CertificateFacts;
-use simurgh_kernel::net::{Address, PeerAddress};
 use simurgh_protocol::secret::{wipe, wipe_spare};
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 /// The limit for the request line and all headers together.
@@ -12,9 +11,6 @@ pub(super) const HEAD_BYTES_MAX: usize = 16 * 1024;
 const HEADERS_MAX: usize = 64;
 /// Access depends on these headers, so a second one is refused.
 const SINGLE_HEADERS: [&str; 4] = ["host", "origin", "authorization", "console-authorization"];
-
-/// A proxy adds one of these to a request that it passes on.
-const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
 
 /// The value of `Allow`.
 pub(super) const METHODS: &str = "GET, HEAD, OPTIONS";
@@ -92,18 +88,6 @@ impl HttpRequest {
         match SINGLE_HEADERS.iter().find(|name| self.values(name).count() > 1) {
             Some(name) => Err(HttpResponse::text(400, format_args!("The header {name} is repeated"))),
             None => Ok(()),
-        }
-    }
-
-    /// Takes a request that a proxy on this machine has passed on for one from another machine. Its address is 0.0.0.0, because the
-    /// one in the header cannot be checked.
-    pub fn see_through_proxy(&mut self) {
-        let PeerAddress { remote, local } = &self.peer.address;
-        if remote.is_local() && PROXY_HEADERS.iter().any(|name| self.header(name).is_some()) {
-            let port = if let Address::Tcp(proxy) = remote { proxy.port() } else { 0 };
-            let address =
-                PeerAddress { remote: Address::Tcp((Ipv4Addr::UNSPECIFIED, port).into()), local: local.clone() };
-            self.peer = Arc::new(HttpPeer { address, certificate: self.peer.certificate.clone() });
         }
     }
 

@@ -8,7 +8,7 @@ use simurgh_protocol::command::{Command, ServerCommand};
 use std::sync::Arc;
 
 /// Health checks skip the guard: they reveal no data, and orchestrators send them from outside without credentials.
-pub(super) async fn route(server: &Arc<HttpServer>, request: &mut HttpRequest) -> HttpResponse {
+pub(super) async fn route(server: &Arc<HttpServer>, request: &HttpRequest) -> HttpResponse {
     let is_options = request.method == HttpMethod::Options;
     match request.path.as_str() {
         "/livez" => health::liveness(),
@@ -23,19 +23,14 @@ pub(super) async fn route(server: &Arc<HttpServer>, request: &mut HttpRequest) -
     }
 }
 
-async fn guarded_route(server: &Arc<HttpServer>, request: &mut HttpRequest) -> Result<HttpResponse, HttpResponse> {
-    let is_for_console = request.path == "/" || request.path.starts_with("/console/");
-    // Metrics hold no data, and a proxy is a usual way to publish them.
-    if is_for_console {
-        request.see_through_proxy();
-    }
+async fn guarded_route(server: &Arc<HttpServer>, request: &HttpRequest) -> Result<HttpResponse, HttpResponse> {
     guard::check(&server.node, request)?;
     match request.path.as_str() {
         "/metrics" => {
             auth::authorize(&server.node, request, Command::Server(ServerCommand::Info))?;
             Ok(metrics::scrape(server).await)
         }
-        _ if is_for_console => console::respond(server, request),
+        path if path == "/" || path.starts_with("/console/") => console::respond(server, request),
         _ => Err(HttpResponse::text(404, "No such page; try /, /metrics, /livez or /readyz")),
     }
 }
