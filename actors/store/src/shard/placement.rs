@@ -73,6 +73,7 @@ pub fn place(command: Command, args: &Args<'_>, layout: &Layout) -> Placement {
 }
 
 /// Places a request that runs by itself, and passes the hash of each key to `note`. A walk begins with one shard.
+#[inline(always)]
 pub fn place_request(command: Command, args: &Args<'_>, layout: &Layout, note: &mut impl FnMut(u64)) -> Placement {
     if let Command::Data(data) = command
         && command.has(CommandTraits::WALKS_KEYSPACE)

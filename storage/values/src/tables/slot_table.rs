@@ -95,6 +95,7 @@ impl<E: Element> Default for SlotTable<E> {
 
 impl<E: Element> SlotTable<E> {
     /// An empty table of `count` buckets.
+    #[inline]
     fn with_buckets(count: usize) -> Self {
         assert!(count.is_power_of_two() && count <= BUCKETS_MAX, "the mask names the buckets");
         let buckets: Box<[Bucket<E>]> = (0..count).map(|_| Bucket::default()).collect();
@@ -205,8 +206,10 @@ impl<E: Element> SlotTable<E> {
 
     /// Adds an element whose key is not in the table.
     pub fn insert(&mut self, hash: u64, element: E) {
-        if self.len() >= self.bucket_count() * E::LOAD && self.bucket_count() < BUCKETS_MAX {
-            self.resize((self.bucket_count() * 2).max(1));
+        if self.buckets.is_null() {
+            *self = Self::with_buckets(1);
+        } else if self.len() >= self.bucket_count() * E::LOAD && self.bucket_count() < BUCKETS_MAX {
+            self.resize(self.bucket_count() * 2);
         }
         self.place(hash, element);
     }
@@ -273,6 +276,7 @@ impl<E: Element> FoundElement<'_, E> {
 }
 
 impl<E: Element> Drop for SlotTable<E> {
+    #[inline]
     fn drop(&mut self) {
         if !self.buckets.is_null() {
             self.drain(E::free);

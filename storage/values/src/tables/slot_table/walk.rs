@@ -133,6 +133,7 @@ impl<E: Element> SlotTable<E> {
     }
 
     /// Gives every element to `with` and leaves the table empty. If `with` panics, the remaining elements are freed or leaked.
+    #[inline(never)]
     pub fn drain(&mut self, mut with: impl FnMut(E)) {
         self.drain_hashed(|_, element| with(element));
     }
