@@ -26,7 +26,7 @@ def pattern(line: str) -> str:
     return ".*".join(map(re.escape, line.split("...")))
 
 
-class Tour:
+class Reader:
     def __init__(self, folder: Path) -> None:
         (folder / "simurgh").symlink_to(OURS)
         self.environment = ENVIRONMENT | {"PATH": f"{folder}:{os.environ['PATH']}"}
@@ -85,11 +85,11 @@ class Tour:
 
 
 def follow_page(folder: Path) -> int:
-    tour = Tour(folder)
+    reader = Reader(folder)
     checks = Checks()
     steps = [step for step in STEP.findall(PAGE) if not step[1].startswith("cargo install")]
-    if all(checks.run(block or address, partial(tour.take, kind, block, address)) for kind, block, address in steps):
-        checks.run("Ctrl-C stops the group", tour.press_ctrl_c)
+    if all(checks.run(block or address, partial(reader.take, kind, block, address)) for kind, block, address in steps):
+        checks.run("Ctrl-C stops the group", reader.press_ctrl_c)
     return checks.conclude()
 
 

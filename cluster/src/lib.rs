@@ -1,4 +1,5 @@
 //! Pure state machines for servers that work together.
+#![forbid(unsafe_code)]
 
 pub mod group;
 pub mod migration;

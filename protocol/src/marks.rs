@@ -118,7 +118,7 @@ marks! {
     RaftSnapshot = "a node got the map as a snapshot of Raft",
     TailUndone = "a member undid the end of its log by fetching keys",
     UndoRepeated = "an undo needed more keys than it had fetched",
-    LogCutBack = "a member dropped the end of its log and went on from its own files",
+    LogRewound = "a member dropped the end of its log and went on from its own files",
     LoadedAgain = "a member needed the data that it had dropped from memory",
     EpochsCaughtUp = "a member continued across several epochs",
     ExportInterrupted = "the source of a running migration became the primary again",

@@ -4,20 +4,20 @@ use std::ops::{BitAnd, BitOr, BitOrAssign, Sub, SubAssign};
 
 /// The most shards of one node. Any multiple of 64 works; each further 64 add a word to every set.
 pub const SHARDS_MAX: usize = 512;
-/// The last word holds the gate.
+/// The last word holds the script lock.
 const WORDS: usize = SHARDS_MAX / 64 + 1;
 
-/// Shard numbers, and possibly the gate: a lock without data that comes before all shards.
+/// Shard numbers, and possibly the script lock: a lock without data that comes before all shards.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct ShardSet([u64; WORDS]);
 
 impl ShardSet {
     /// No shard.
     pub const EMPTY: Self = Self([0; WORDS]);
-    /// The gate's number.
-    pub const GATE_INDEX: usize = SHARDS_MAX;
-    /// Only the gate.
-    pub const GATE: Self = Self::one(Self::GATE_INDEX);
+    /// The script lock's number.
+    pub const SCRIPT_LOCK_INDEX: usize = SHARDS_MAX;
+    /// Only the script lock.
+    pub const SCRIPT_LOCK: Self = Self::one(Self::SCRIPT_LOCK_INDEX);
 
     /// Only shard `index`.
     #[must_use]
@@ -107,7 +107,7 @@ impl ShardSet {
         Some(index)
     }
 
-    /// The members in ascending order; the gate is the last.
+    /// The members in ascending order; the script lock is the last.
     #[inline]
     pub fn iter(mut self) -> impl Iterator<Item = usize> {
         std::iter::from_fn(move || self.pop_first())

@@ -1,8 +1,8 @@
 //! The simulated world: machines with disks that lose power, clients over a simulated network, and judges of what the
 //! clients saw. A *timeline* is a seed: it fixes topology, workload, delays, faults and the scheduler.
 //!
-//! Modules that need no simulated machine also build without madsim, so their tests run with `cargo test`. Only `cargo
-//! sim` builds the rest.
+//! Modules that need no simulated machine also build without madsim, so `cargo test` runs their tests. `cargo sim` builds all.
+#![forbid(unsafe_code)]
 // A plain `cargo build` has no use for it.
 #![cfg(any(madsim, test, doc))]
 #![allow(clippy::wildcard_enum_match_arm, reason = "a client treats every reply it did not expect alike")]

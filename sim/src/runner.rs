@@ -8,7 +8,7 @@ use anyhow::Context;
 use simurgh_judges::picture::Picture;
 use simurgh_kernel::core::{NodeStopped, PanicAsked};
 use simurgh_kernel::simulation::threads::{self, OutOfTurns};
-use simurgh_kernel::{rehearsal, simulation, time};
+use simurgh_kernel::{sim_hooks, simulation, time};
 use simurgh_protocol::marks::Mark;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::filter_fn;
@@ -88,12 +88,12 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     if options.has_knobs {
         // Only with this knob do the small values of a timeline go over to pages.
         let wants_pages = scenario.is_sound() && options.adds(Feature::Engine);
-        let mut draws = (0..).map(|attempt| rehearsal::knobs::draw(seed ^ (attempt << 40)));
+        let mut draws = (0..).map(|attempt| sim_hooks::knobs::draw(seed ^ (attempt << 40)));
         println!("knobs: {}", draws.find(|small| !wants_pages || small.contains("ValuePart")).unwrap_or_default());
     }
     match scenario {
         Scenario::Mutant(mistake) if options.is_planted => mistake.plant(),
-        Scenario::Leaking(leak) => rehearsal::leak(leak),
+        Scenario::Leaking(leak) => sim_hooks::leak(leak),
         Scenario::Replication(Some(mistake)) if options.is_planted => mistake.plant(),
         Scenario::Group(Some(mistake)) if options.is_planted => mistake.plant(),
         Scenario::Cluster(Some(mistake)) if options.is_planted => mistake.plant(),

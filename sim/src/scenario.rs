@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use simurgh_kernel::rehearsal::Leak;
+use simurgh_kernel::sim_hooks::Leak;
 use simurgh_protocol::mistakes::{
     EngineMistake, GroupMistake, MigrationMistake, NodeMistake, ReplicationMistake, SearchMistake,
 };

@@ -10,9 +10,9 @@ use simurgh_protocol::resp::Args;
 use simurgh_storage::KeyHasher;
 use simurgh_storage::aof::check::AofCheck;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, manifest_name};
+use simurgh_storage::aof::preallocation;
 use simurgh_storage::aof::record::encode;
 use simurgh_storage::aof::replay::{PrecedingFile, Replay, ReplayOptions};
-use simurgh_storage::aof::room;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::rdb::read::{RdbItem, RdbReader, is_rdb};
 use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
@@ -73,7 +73,7 @@ fn write(directory: &Path, keys: u32) -> Result<(), ExchangeError> {
         }
         if part == 1 {
             // As a killed node leaves it.
-            room::lay_out(&mut file, 0, 0, true);
+            preallocation::lay_out(&mut file, 0, 0, true);
         }
         increments.push(file);
     }

@@ -11,6 +11,7 @@
 //! | `keyspace` | shards, databases, expiry, eviction, blocked commands, snapshots, cold keys |
 //! | `formats` | RDB files, DUMP payloads, the append-only file, the records of a storage engine |
 //! | `values` | entries, the representations of each data type, RDB's encodings, key hashing |
+#![forbid(unsafe_code)]
 
 pub use simurgh_commands as commands;
 pub use simurgh_values as values;

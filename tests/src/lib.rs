@@ -5,6 +5,7 @@
 //!
 //! This crate needs real clocks, threads, files and processes, so the determinism lints are off. Seeds come from the
 //! command line.
+#![forbid(unsafe_code)]
 #![allow(clippy::disallowed_methods, reason = "test harnesses live in the real world")]
 
 mod binary;

@@ -90,6 +90,16 @@ const PURE: &[&str] = &[
 /// Folders of a pure floor that wrap libraries with files and threads of their own. The simulator never calls them.
 const ADAPTERS: &[&str] = &["storage/engines/src/disk"];
 
+/// The crates that may have `unsafe` code. `tests/memcheck/run` checks it, but for the allocator, which valgrind cannot see into.
+const WITH_UNSAFE_CODE: &[&str] = &[
+    "storage/processor",
+    "storage/values",
+    "storage/keyspace",
+    "actors/scripting",
+    "actors/kernel",
+    "actors/jemalloc",
+];
+
 /// Runtime crates, and the folders or files that may name them.
 const SEAM: &[(&str, &[&str])] = &[
     ("tokio", &["actors/kernel"]),
@@ -272,6 +282,17 @@ fn world_after(words: &[String]) -> Option<&'static str> {
         }
     }
     None
+}
+
+#[test]
+fn every_other_crate_forbids_unsafe_code() {
+    let forbids = |folder: &str| {
+        let read = |root| std::fs::read_to_string(repository().join(folder).join(root));
+        read("src/lib.rs").or_else(|_| read("src/main.rs")).unwrap().contains("forbid(unsafe_code)")
+    };
+    let folders = FLOORS.iter().map(|(_, folder, _)| *folder).filter(|folder| !WITH_UNSAFE_CODE.contains(folder));
+    let complaints: Vec<String> = folders.filter(|folder| !forbids(folder)).map(str::to_owned).collect();
+    complain("add `#![forbid(unsafe_code)]` to the crate's root", &complaints);
 }
 
 #[test]

@@ -142,7 +142,9 @@ pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     let is_shown = |section: &Section| match section.name {
         "Group" => node.store.commitment.is_in_group(),
         "Engine" => node.store.engine.is_some(),
-        "Search" => !node.store.indexes.roster().members.is_empty() || (1..args.len()).any(|at| args.is(at, "SEARCH")),
+        "Search" => {
+            !node.store.indexes.index_set().members.is_empty() || (1..args.len()).any(|at| args.is(at, "SEARCH"))
+        }
         _ => true,
     };
     let wanted = || SECTIONS.iter().filter(|section| is_wanted(section, args) && is_shown(section));

@@ -1,7 +1,7 @@
 //! The commands that run in a connection or on the node, one file for each subject. Data commands are in `simurgh_storage`.
 //!
 //! A handler is `fn(client, args, shards) -> Result<(), CommandError>`; `shards` are those that the command's row asks for.
-
+#![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod acl;

@@ -70,7 +70,7 @@ pub fn migrate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) ->
         if !client.effects.is_in_transaction() {
             client.commit_so_far(shards);
         }
-        let held = shards.held() - ShardSet::GATE;
+        let held = shards.held() - ShardSet::SCRIPT_LOCK;
         migration.quorum_position = held.iter().map(|index| shards.shard(index).log_position).max();
     }
     note_wait(shards.held());

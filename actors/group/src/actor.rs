@@ -15,7 +15,7 @@ use simurgh_cluster::group::{
 use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, broadcast, oneshot};
-use simurgh_kernel::{core, random, rehearsal, time};
+use simurgh_kernel::{core, random, sim_hooks, time};
 use simurgh_node::Node;
 use simurgh_node::observers::NO_CLIENT;
 use simurgh_node::observers::pubsub::Publisher;
@@ -294,7 +294,7 @@ impl GroupActor {
 
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
-        rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), is_vetted });
+        sim_hooks::report_fact(|| GroupFact::Stepped { view: view.clone(), is_vetted });
         self.node.store.replication.note_group(&view);
         agreed::follow_view(&self.node, &view);
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {

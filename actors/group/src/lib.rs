@@ -21,7 +21,7 @@
 //!
 //! The group has a thread of its own, so a slow command does not make a node look dead. What concerns the data is in
 //! `replication`: `duty`, `member_feed` and `member_link`.
-
+#![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 mod actor;

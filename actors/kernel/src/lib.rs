@@ -26,7 +26,7 @@
 //! | [`condition`] | a wait for what another task changes |
 //! | [`queued_lock`] | the shards' locks, whose releasing thread runs a waiter's job |
 //! | [`actor`] | supervised actors (ractor) |
-//! | [`rehearsal`] | what simulated timelines count and observe in the node |
+//! | [`sim_hooks`] | what simulated timelines count and observe in the node |
 
 pub mod actor;
 pub mod append_lock;
@@ -55,11 +55,11 @@ pub mod processors;
 pub mod program;
 pub mod queued_lock;
 pub mod random;
-pub mod rehearsal;
 pub mod rotating_file;
 #[cfg(not(madsim))]
 pub mod service;
 pub mod signal;
+pub mod sim_hooks;
 #[cfg(madsim)]
 pub mod simulation;
 mod spin;

@@ -5,7 +5,7 @@
 //! queue with a [`Claim`], and is woken instead.
 //!
 //! There is no deadlock, because nobody waits while it holds a lock, and the queue serves in one order. The one
-//! exception is the holder of the *gate*, a stateless lock: it may wait for more locks, and overtakes the whole queue
+//! exception is the holder of the *script lock*, a stateless lock: it may wait for more locks, and overtakes the whole queue
 //! ([`Held::try_overtake`]).
 //!
 //! Readers can share locks for a moment, without the queue (`readers.rs`).
@@ -26,7 +26,7 @@ pub use claim::Claim;
 pub use held::{Detached, Held};
 pub use readers::Share;
 
-use crate::rehearsal::may_be_preempted;
+use crate::sim_hooks::may_be_preempted;
 use crate::spin::{Mutex, MutexGuard};
 use lane::{Lane, Lanes};
 use occupancy::Occupancy;
@@ -84,8 +84,8 @@ pub struct QueuedLocks<S, J: ?Sized> {
     /// Unique in the process. An address would not do: a later set of locks may get the same one.
     id: u64,
     occupancy: Occupancy,
-    /// The gate and the queue are boxed, so that their users do not write to the cache line that every hold reads.
-    gate: Box<QueuedLock<()>>,
+    /// The script lock and the queue are boxed, so that their users do not write to the cache line that every hold reads.
+    script_lock: Box<QueuedLock<()>>,
     shared: Box<SharedQueue<J>>,
     locks: Box<[QueuedLock<S>]>,
     readers: Readers,
@@ -107,7 +107,7 @@ pub enum Entered<'a, S: Send, J: Job<S> + ?Sized> {
 impl<S, J: ?Sized> Lanes for QueuedLocks<S, J> {
     #[inline]
     fn lane(&self, index: usize) -> &Lane {
-        if index == ShardSet::GATE_INDEX { &self.gate.lane } else { &self.locks[index].lane }
+        if index == ShardSet::SCRIPT_LOCK_INDEX { &self.script_lock.lane } else { &self.locks[index].lane }
     }
 
     fn outwait_readers(&self, index: usize) {
@@ -128,7 +128,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
         Self {
             id: NEXT_ID.fetch_add(1, Relaxed),
             occupancy: Occupancy::new(),
-            gate: Box::new(QueuedLock { lane: Lane::new(), content: UnsafeCell::new(()) }),
+            script_lock: Box::new(QueuedLock { lane: Lane::new(), content: UnsafeCell::new(()) }),
             shared: Box::new(SharedQueue {
                 queue: Mutex::new(Queue::new(tuning.wide)),
                 has_spare: AtomicBool::new(false),
@@ -146,7 +146,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
         self.locks.len()
     }
 
-    /// The set of all, without the gate.
+    /// The set of all, without the script lock.
     #[must_use]
     pub fn all(&self) -> ShardSet {
         ShardSet::below(self.locks.len())
@@ -340,12 +340,13 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
     }
 }
 
-/// The members of a set in the order in which they are tried: the gate, then ascending. With one order, two jobs never
+/// The members of a set in the order in which they are tried: the script lock, then ascending. With one order, two jobs never
 /// spin for each other.
 #[inline]
 fn members(set: ShardSet) -> impl Iterator<Item = usize> {
-    let (mut gate, mut rest) = (set.has(ShardSet::GATE_INDEX).then_some(ShardSet::GATE_INDEX), set - ShardSet::GATE);
-    std::iter::from_fn(move || gate.take().or_else(|| rest.pop_first()))
+    let (mut script_lock, mut rest) =
+        (set.has(ShardSet::SCRIPT_LOCK_INDEX).then_some(ShardSet::SCRIPT_LOCK_INDEX), set - ShardSet::SCRIPT_LOCK);
+    std::iter::from_fn(move || script_lock.take().or_else(|| rest.pop_first()))
 }
 
 #[cfg(all(test, not(feature = "model-check")))]

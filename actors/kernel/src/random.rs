@@ -11,7 +11,7 @@ pub fn fill(bytes: &mut [u8]) {
 #[cfg(madsim)]
 #[allow(clippy::disallowed_methods, reason = "the planted leak is what the ban prevents")]
 pub fn fill(bytes: &mut [u8]) {
-    if crate::rehearsal::leaks(crate::rehearsal::Leak::Entropy) {
+    if crate::sim_hooks::leaks(crate::sim_hooks::Leak::Entropy) {
         let opened = std::fs::File::open("/dev/urandom");
         return opened.and_then(|mut real| std::io::Read::read_exact(&mut real, bytes)).expect("a device of entropy");
     }

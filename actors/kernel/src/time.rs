@@ -179,7 +179,7 @@ mod source {
     }
 
     pub fn wall_us() -> i64 {
-        let leak_us = if crate::rehearsal::leaks(crate::rehearsal::Leak::Clock) { real_us() } else { 0 };
+        let leak_us = if crate::sim_hooks::leaks(crate::sim_hooks::Leak::Clock) { real_us() } else { 0 };
         wall_us_of(madsim::plugin::node()) + leak_us
     }
 

@@ -135,7 +135,7 @@ impl Work {
 
     fn scripts(&self, locks: &Locks, held: &mut ModelHold<'_>) -> ShardSet {
         let end_slice = |held: &mut ModelHold<'_>| {
-            let (set, detached) = (held.set_with_gate(), held.detach());
+            let (set, detached) = (held.set_with_script_lock(), held.detach());
             locks.note_long(set);
             turn_away(locks, set);
             thread::yield_now();
@@ -225,7 +225,7 @@ fn perform(locks: &Locks, id: JobId, role: ThreadRole) -> ShardSet {
             prefetch(locks);
             named
         }
-        ThreadRole::Scripts => named | ShardSet::GATE,
+        ThreadRole::Scripts => named | ShardSet::SCRIPT_LOCK,
         ThreadRole::Snapshot => return work.snapshot(locks),
         ThreadRole::Impatient => {
             let mut claim = pin!(locks.claim(named));
@@ -239,7 +239,7 @@ fn perform(locks: &Locks, id: JobId, role: ThreadRole) -> ShardSet {
         }
         ThreadRole::Outsider => {
             locks.note_long(named);
-            turn_away(locks, ShardSet::GATE | ALL);
+            turn_away(locks, ShardSet::SCRIPT_LOCK | ALL);
             return ShardSet::EMPTY;
         }
     };
@@ -263,7 +263,7 @@ fn scenario(roles: &[ThreadRole], spins: u32) {
     let threads: Vec<_> = roles.iter().enumerate().map(start).collect();
     let changed: Vec<[ShardSet; JOBS]> =
         threads.into_iter().map(|thread| thread.join().expect("a thread ends")).collect();
-    let mut held = locks.try_hold(ShardSet::GATE | ALL).expect("all shards are idle");
+    let mut held = locks.try_hold(ShardSet::SCRIPT_LOCK | ALL).expect("all shards are idle");
     for index in 0..SHARDS {
         for (sender, changed) in changed.iter().enumerate() {
             let seen = held.get(index).seen.iter().filter(|id| id.0 == sender).map(|id| id.1);

@@ -3,7 +3,7 @@
 //! A read in the queue gets its shards to itself, which sends the next wide read there too. Such a *convoy* would never end, and would
 //! run on one core. So a wide read that cannot share lets its core's other clients run, and tries again.
 
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_store::shard::placement::Placement;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -28,7 +28,7 @@ impl ConvoyGuard {
     #[cold]
     pub fn stands_aside(&self, read: &Placement, until_ns: &mut u64) -> bool {
         let (shards_min, patience_ns) =
-            if rehearsal::is_on() { (2, SIMULATED_PATIENCE_NS) } else { (WIDE_SHARDS_MIN, PATIENCE_NS) };
+            if sim_hooks::is_on() { (2, SIMULATED_PATIENCE_NS) } else { (WIDE_SHARDS_MIN, PATIENCE_NS) };
         if !matches!(read, Placement::Shards(set) if set.iter().count() >= shards_min) {
             return false;
         }

@@ -12,7 +12,7 @@
 //! | `access`, `listening`, `readers` | access control; the bound sockets; the turns of long reads |
 //! | `convoy` | keeps wide reads out of the queue of the shards |
 //! | `registry` | connected clients as other threads see and reach them |
-
+#![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod access;

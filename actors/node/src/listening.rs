@@ -5,12 +5,11 @@
 //!
 //! Inherited sockets replace all the addresses of their port.
 
-mod gate;
 pub mod probe;
+mod switch;
 
-pub use gate::AcceptPause;
+pub use switch::AcceptPause;
 
-use gate::AcceptGate;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{Address, Listener, UnixAccess, lacks_protocol};
 use simurgh_kernel::sync::mpsc;
@@ -19,6 +18,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::net::ToSocketAddrs;
 use std::sync::Arc;
+use switch::AcceptSwitch;
 
 /// Why a node cannot listen.
 #[derive(Debug, thiserror::Error)]
@@ -60,7 +60,7 @@ impl BindError {
 #[derive(Debug, Default)]
 pub struct Listening {
     sockets: Lock<Option<Sockets>>,
-    pub gate: Arc<AcceptGate>,
+    pub switch: Arc<AcceptSwitch>,
 }
 
 /// The addresses that a configuration names.

@@ -21,9 +21,9 @@ use simurgh_store::control::group::GroupHandle;
 use simurgh_store::persistence::Store;
 use simurgh_store::routes::SlotTable;
 use simurgh_store::scripting::Scripting;
-use simurgh_store::shard::crowd::Crowd;
 use simurgh_store::shard::hold::ShardLocks;
 use simurgh_store::shard::owed_turns::OwedTurns;
+use simurgh_store::shard::wide_credit::WideCredit;
 use simurgh_store::stats::Stats;
 use simurgh_store::stream::peers::UpstreamStage;
 use std::sync::atomic::AtomicUsize;
@@ -51,7 +51,7 @@ pub struct Node {
     /// `io-backend auto` has asked the cores to start their rings.
     pub rings_wanted: Once,
     pub(crate) shards_per_core: usize,
-    pub(crate) crowd: Crowd,
+    pub(crate) wide_credit: WideCredit,
     pub(crate) owed_turns: OwedTurns,
     pub debug: Arc<DebugSwitches>,
     pub group: GroupHandle,
@@ -108,7 +108,7 @@ impl Node {
             process,
             cores: OnceLock::new(),
             rings_wanted: Once::new(),
-            crowd: Crowd::default(),
+            wide_credit: WideCredit::default(),
             owed_turns: OwedTurns::default(),
             debug: store.shards.context.debug.clone(),
             group: GroupHandle::default(),

@@ -10,7 +10,7 @@ use super::undo::Undoing;
 use crate::primary_link::check_epoch;
 use crate::role::change::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
-use simurgh_kernel::rehearsal::testify;
+use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
 use simurgh_node::execution::prefetch::PREFETCHED_TOGETHER;
@@ -281,7 +281,7 @@ impl StreamApplier {
         while let Some(head) =
             self.unsynced.pop_front_if(|head| stage == AofStage::On && head.file_position <= position)
         {
-            testify(|| DiskFact::LogSynced(head.file_position));
+            report_fact(|| DiskFact::LogSynced(head.file_position));
             self.synced = Some(head.offset);
         }
         if stage == AofStage::Off {

@@ -9,7 +9,7 @@ use simurgh_node::execution::eviction::make_room;
 use simurgh_node::execution::primary::PrimarySession;
 use simurgh_node::execution::primary_keys::keys_of_batch;
 use simurgh_protocol::knobs::Knob;
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::persistence::engine::{Loads, StorageEngine, fetch_pages, fetch_pinned, fetch_small};
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ const SINGLE_FETCHES_MAX: usize = 16;
 
 pub(super) struct EngineBatch<'a> {
     engine: &'a StorageEngine,
-    live: Arc<Live>,
+    live: Arc<ActiveSettings>,
     commands: StreamCommands<'a>,
     /// How many commands have their keys fetched. `usize::MAX` stands for all.
     ready_commands: usize,

@@ -1,10 +1,10 @@
 //! Keeps a replica connected to its primary: starts a new link whenever one has ended.
 
 use super::LinkError;
-use super::cut_back::load_member;
 use super::foreign_primary::ForeignPrimary;
 use super::lag_probe::measure_lag;
 use super::primary_link::{Detour, LinkOrder, PrimaryLink, patience_of};
+use super::rewind::load_member;
 use super::undo::UndoAttempts;
 use crate::role::duty::doubt_open_writes;
 use simurgh_cluster::replication::PeerError;
@@ -82,7 +82,7 @@ async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut U
         ended => ended?,
     };
     match detour {
-        Detour::CutBack(cut) => *may_reload = cut.perform(&order.node, order.epoch).await?,
+        Detour::Rewound(cut) => *may_reload = cut.perform(&order.node, order.epoch).await?,
         Detour::Undo => {}
         Detour::Load => load_member(&order.node, order.epoch).await.inspect_err(|error| {
             if matches!(error, LinkError::Load(_)) {

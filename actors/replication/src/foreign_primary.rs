@@ -116,7 +116,7 @@ impl ForeignPrimary<'_> {
             is_indexed = if args.is(0, "SELECT") { args.get(1) == Some(b"0") } else { is_indexed };
             args.is(0, "FLUSHDB") && !is_indexed
         });
-        let has_indexes = store.indexes.roster().catalog.definitions().next().is_some();
+        let has_indexes = store.indexes.index_set().catalog.definitions().next().is_some();
         if !flushes_another
             || !(has_indexes || categories.contains(Categories::SEARCH))
             || self.probe().await?.is_none()

@@ -13,7 +13,7 @@
 //! | `file_backlog` | older bytes of the stream, from the append-only file |
 //! | `following` | the task that connects a replica to its primary, again and again |
 //! | `primary_link` | one such connection |
-//! | `undo`, `cut_back` | how a member drops the end of its log: key by key, or by loading its files again |
+//! | `undo`, `rewind` | how a member drops the end of its log: key by key, or by loading its files again |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
 //! | `foreign_primary` | the verdict on the stream of Redis or Valkey |
@@ -26,11 +26,10 @@
 //!
 //! The role changes only while all shards are held, and each change starts a new epoch. The link to a primary checks its epoch
 //! while it holds the shards, so nothing from a former primary is applied after REPLICAOF has answered.
-
+#![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 mod apply;
-mod cut_back;
 mod engine_batch;
 mod file_backlog;
 mod following;
@@ -47,6 +46,7 @@ mod primary_link;
 mod receive_snapshot;
 mod replica_link;
 mod replica_task;
+mod rewind;
 pub mod role;
 mod send_snapshot;
 mod slots;

@@ -4,13 +4,13 @@
 //! what they saw is committed.
 
 use super::apply::StreamApplier;
-use super::cut_back::CutBack;
 use super::primary_link::{Applied, Detour, PrimaryLink, TICK, check_epoch};
+use super::rewind::Rewound;
 use super::{CORE, LinkError};
 use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
 use simurgh_kernel::interruption::unless;
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
@@ -71,7 +71,7 @@ impl PrimaryLink<'_> {
                     return Ok(Some(Detour::Undo));
                 }
                 if let Some(fork) = self.fork {
-                    return Ok(Some(Detour::CutBack(Box::new(CutBack::read(self, fork).await?))));
+                    return Ok(Some(Detour::Rewound(Box::new(Rewound::read(self, fork).await?))));
                 }
                 if store.is_unloaded() {
                     return Ok(Some(Detour::Load));
@@ -200,7 +200,7 @@ impl PrimaryLink<'_> {
         progress.uncommitted.forget_before(offset);
         if position.is_some_and(|position| store.log.note_commit(position, 0)) {
             let epoch = self.member.map_or(0, |claim| claim.epoch);
-            rehearsal::testify(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(applied) }));
+            sim_hooks::report_fact(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(applied) }));
             store.log.wake_waiting(Some(CORE));
         }
         if offset > 0 && progress.readable_from.is_some_and(|from| from <= offset) {
@@ -235,7 +235,7 @@ impl PrimaryLink<'_> {
         let applied = if self.node.store.awaits_base() { 0 } else { applied };
         let report = ReplicaReport { applied: Some(applied), synced: Some(progress.synced_offset), round: Some(round) };
         if let Some(MemberClaim { node, epoch, .. }) = self.member {
-            rehearsal::testify(|| GroupFact::Acknowledged { node, epoch });
+            sim_hooks::report_fact(|| GroupFact::Acknowledged { node, epoch });
         }
         self.send(&report.encode()).await
     }

@@ -2,10 +2,10 @@
 
 use super::LinkError;
 use super::apply::StreamApplier;
-use super::cut_back::{CutBack, ask_for_fork};
 use super::foreign_primary::ForeignPrimary;
 use super::outgoing::{connect_within, password_of, timeout_of, user_of};
 use super::parse_ahead::{BatchLookups, ParseAhead};
+use super::rewind::{Rewound, ask_for_fork};
 use super::undo::{TailUndo, UndoAttempts};
 use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{
@@ -81,7 +81,7 @@ impl LinkOrder {
 
 /// What a member must do before it can follow. That takes long, so it gives its connection up.
 pub(super) enum Detour {
-    CutBack(Box<CutBack>),
+    Rewound(Box<Rewound>),
     /// It has undone its tail, or has learned something for the next attempt.
     Undo,
     /// Its data is unloaded, and the primary continues it as it was.

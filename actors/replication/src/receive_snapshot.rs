@@ -4,9 +4,9 @@
 //! first, and keeps it in its files.
 
 use super::LinkError;
-use super::cut_back::unload_member;
 use super::foreign_primary::ForeignPrimary;
 use super::primary_link::{PrimaryLink, check_epoch};
+use super::rewind::unload_member;
 use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
 use simurgh_kernel::{core, time};

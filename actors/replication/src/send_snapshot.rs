@@ -11,7 +11,7 @@ use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::sync::oneshot::error::TryRecvError;
 use simurgh_kernel::sync::{mpsc, oneshot};
-use simurgh_kernel::{core, rehearsal, time};
+use simurgh_kernel::{core, sim_hooks, time};
 use simurgh_node::Node;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::planted;
@@ -266,7 +266,7 @@ impl<'a> ReplicaLink<'a> {
         // At offset 0, a failover could not tell a replica that has the data from one that lacks it.
         let is_empty = held.survey().keys == 0
             && node.store.scripting.libraries().all().next().is_none()
-            && node.store.indexes.roster().catalog.is_empty();
+            && node.store.indexes.index_set().catalog.is_empty();
         let is_shared = matches!(&target, SnapshotTarget::Links(links) if links.len() > 1);
         let head = self.subscribe(is_empty && !is_shared && self.profile.starts_at_zero());
         let dialect = match self.profile.field_expiry() {
@@ -289,7 +289,7 @@ impl<'a> ReplicaLink<'a> {
         store.files.index_end(&store.log, &store.stream);
         let head = self.subscription.insert(store.stream.subscribe_at_cut(&store.log, allows_zero)).head;
         store.replication.role_actor.send_once(RoleMessage::BacklogStarted);
-        rehearsal::testify(|| HistoryOffered {
+        sim_hooks::report_fact(|| HistoryOffered {
             id: head.lineage.id.to_string(),
             is_by_primary: !store.replication.is_replica(),
         });

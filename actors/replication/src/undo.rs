@@ -1,5 +1,5 @@
 //! A member undoes a short tail by fetching the keys that it has touched, so that the cost does not grow with the other data.
-//! `simurgh_cluster::replication::UndoPlan` chooses the keys. If there is an obstacle, `cut_back` loads all files again instead.
+//! `simurgh_cluster::replication::UndoPlan` chooses the keys. If there is an obstacle, `rewind` loads all files again instead.
 //!
 //! ```text
 //! REPLCONF simurgh-keys BYTES key NAME key NAME ...
@@ -19,7 +19,7 @@ use simurgh_cluster::group::{EpochStart, LinkReader};
 use simurgh_cluster::replication::{
     CommandSplitter, KeyNames, MemberClaim, PeerError, UndoObstacle, UndoPlan, take_line,
 };
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_node::Node;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::encode_command;
@@ -230,7 +230,7 @@ impl TailUndo {
         retry_waits(&node.clients);
         sometimes!(TailUndone);
         node.store.stats.group_log_cuts.add(1);
-        rehearsal::testify(|| GroupFact::CutBack {
+        sim_hooks::report_fact(|| GroupFact::Rewound {
             from: before.place(),
             fork: self.fork.offset,
             to: EpochStart::parse(self.fork.next_id.as_str()).map(|start| start.at(self.offset)),

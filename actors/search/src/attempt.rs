@@ -194,8 +194,8 @@ impl<'a> Attempt<'a> {
 
     fn open(&mut self, name: &[u8]) -> Opened {
         let version = self.version.take().expect("an attempt opens one index");
-        let place = version.roster.resolve(name).expect("a roster has each index of its catalog");
-        let (member, state) = (version.roster.members[place].clone(), &version.states[place]);
+        let place = version.index_set.resolve(name).expect("an index set has each index of its catalog");
+        let (member, state) = (version.index_set.members[place].clone(), &version.states[place]);
         // A keeper for an earlier life may cover other keys.
         self.keeper.take_if(|keeper| !keeper.is_for(&member));
         member.life.note_use();

@@ -30,10 +30,10 @@ pub(crate) fn open(
     if indexes.cursors.lock().count_of(name) + request.cursors() > CURSORS_PER_INDEX {
         return Err(TOO_MANY);
     }
-    let (start, roster) = (client.reply.len(), indexes.roster());
+    let (start, index_set) = (client.reply.len(), indexes.index_set());
     let opened = answer.write(&mut client.reply, &mut || indexes.cursors.lock().new_id());
     // The cursors end with their index.
-    let Some(index) = roster.resolve(name).map(|place| &roster.members[place]) else { return Ok(()) };
+    let Some(index) = index_set.resolve(name).map(|place| &index_set.members[place]) else { return Ok(()) };
     let complete = |(id, rows)| {
         let words = query.lasting_words(&request).map(Box::from).collect();
         (id, OpenCursor { rows, index: index.clone(), words, settings: query.settings.clone(), position })
@@ -91,7 +91,7 @@ fn take(client: &Client, args: &Args<'_>) -> Result<(u64, Option<OpenCursor>), C
         return Ok((id, None));
     };
     Access::of(client, args).check(&index.definition, false).map_err(|failure| failure.report(client))?;
-    let has_index = indexes.roster().has_index_of(&index);
+    let has_index = indexes.index_set().has_index_of(&index);
     Ok((id, indexes.cursors.lock().take(id).filter(|_| has_index)))
 }
 

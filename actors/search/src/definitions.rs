@@ -50,7 +50,7 @@ fn change_here(
     shards: &mut dyn Shards,
 ) -> Result<(), Failure> {
     catch_up_indexes(client, shards);
-    let change = client.node.store.indexes.roster().catalog.apply(&words.to_vec())?;
+    let change = client.node.store.indexes.index_set().catalog.apply(&words.to_vec())?;
     access.check_change(&change)?;
     if let Some(definition) = change.index.as_ref().filter(|_| change.deletes_documents) {
         delete_documents(client, definition.name(), None, shards)?;
@@ -70,9 +70,9 @@ pub(crate) fn delete_documents(
     shards: &mut dyn Shards,
 ) -> Result<(), Failure> {
     let (store, events) = (client.node.store.clone(), client.live().storage.events);
-    let roster = store.indexes.roster();
-    let Some(place) = roster.resolve(name) else { return Ok(()) };
-    let index = state_of(&store, &roster.members[place], shards, &|state| state.served_fields.is_some())?.index;
+    let index_set = store.indexes.index_set();
+    let Some(place) = index_set.resolve(name) else { return Ok(()) };
+    let index = state_of(&store, &index_set.members[place], shards, &|state| state.served_fields.is_some())?.index;
     let doomed = Doomed::of(&store.layout, &index, slots);
     (0..store.layout.shards)
         .try_for_each(|at| doomed.remove(store.reaper(), shards.shard(at), events, &mut client.effects))?;

@@ -10,7 +10,7 @@ use simurgh_store::persistence::Store;
 const NOT_BUILT: CommandError =
     CommandError::Text("LOADING The index is being built, and this command cannot wait for that. See FT.INFO");
 
-/// The index of a member of the newest roster, if it is built or `will_do`. The indexes must have caught up with the hold.
+/// The index of a member of the newest index set, if it is built or `will_do`. The indexes must have caught up with the hold.
 pub(crate) fn state_of(
     store: &Store,
     member: &Member,
@@ -33,6 +33,6 @@ pub(crate) fn state_of(
 /// The same, however far its build is.
 pub(crate) fn applied_state_of(store: &Store, member: &Member) -> Result<IndexState, Failure> {
     let version = store.indexes.version_in_hold(&store.memory);
-    let place = version.roster.place_of(member).ok_or(NOT_BUILT)?;
+    let place = version.index_set.place_of(member).ok_or(NOT_BUILT)?;
     Ok(IndexState::clone(&version.states[place]))
 }

@@ -11,6 +11,7 @@
 //! | `slices`, `quota` | the turns that long queries take, and the memory that they share |
 //! | `in_hold` | an index inside a transaction or script |
 //! | `access`, `settings`, `words` | users, directives and requests |
+#![forbid(unsafe_code)]
 
 mod access;
 mod attempt;

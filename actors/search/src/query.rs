@@ -23,7 +23,7 @@ use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_search::{Answer, Budget, Catalog, Content, Cursor, Part, Request, Scope, Settings};
 use simurgh_storage::Shards;
-use simurgh_store::indexes::Roster;
+use simurgh_store::indexes::IndexSet;
 use simurgh_store::shard::documents::read_hit;
 use std::sync::Arc;
 
@@ -90,12 +90,12 @@ impl Query {
     }
 
     /// Equal on two nodes that read the request alike. Other indexes may differ, for example while a primary is paused.
-    pub fn fingerprint(&self, roster: &Roster) -> u64 {
+    pub fn fingerprint(&self, index_set: &IndexSet) -> u64 {
         let words = self.words.to_vec();
         let reads_dictionaries = words[0].eq_ignore_ascii_case(b"ft.spellcheck");
-        match words.get(1).and_then(|name| roster.resolve(name)) {
-            Some(place) if !reads_dictionaries => roster.fingerprint_at(place),
-            Some(_) | None => roster.fingerprint(),
+        match words.get(1).and_then(|name| index_set.resolve(name)) {
+            Some(place) if !reads_dictionaries => index_set.fingerprint_at(place),
+            Some(_) | None => index_set.fingerprint(),
         }
     }
 
@@ -108,7 +108,7 @@ impl Query {
     fn run(&self, pace: &Pace) -> (Found, u64) {
         pace.set_limit_ms(self.settings.timeout_ms);
         let run = |attempt: &mut Attempt<'_>, ()| {
-            let request = self.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max)?;
+            let request = self.begin(&attempt.version().index_set.catalog, pace, attempt.bytes_max)?;
             let request = request.in_portions(1, self.cursor.as_ref());
             let answer = pace.with_budget(&request, |budget| {
                 let scope = Scope::whole(attempt.now_ms);
@@ -129,12 +129,12 @@ impl Query {
     fn run_in_hold(&self, client: &mut Client, shards: &mut dyn Shards) -> Found {
         catch_up_indexes(client, shards);
         let (store, pace) = (&self.node.store, Pace::unsliced(self.client.clone()));
-        let roster = store.indexes.roster();
-        let request = self.begin(&roster.catalog, &pace, self.settings.query_bytes_max)?;
+        let index_set = store.indexes.index_set();
+        let request = self.begin(&index_set.catalog, &pace, self.settings.query_bytes_max)?;
         let request = request.in_portions(1, self.cursor.as_ref());
-        let place = request.definition().filter(|_| request.reads_index()).and_then(|it| roster.resolve(it.name()));
+        let place = request.definition().filter(|_| request.reads_index()).and_then(|it| index_set.resolve(it.name()));
         let answer = pace.with_budget(&request, |budget| {
-            let Some(member) = place.map(|place| roster.members[place].clone()) else {
+            let Some(member) = place.map(|place| index_set.members[place].clone()) else {
                 return Ok::<_, Failure>(request.finish(Vec::new(), budget)?);
             };
             let slots = cluster::claim::slots_in_hold(client, &member.definition)?;

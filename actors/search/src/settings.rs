@@ -2,7 +2,7 @@
 
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_search::{OnTimeout, Scorer, Settings};
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 
 /// A query may take this share of `maxmemory`, but at least the smallest value of its directive.
 const MEMORY_SHARE: usize = 4;
@@ -13,7 +13,7 @@ fn bytes_max(values: &ConfigValues, max_memory: usize) -> usize {
     if max_memory == 0 { own } else { (max_memory / MEMORY_SHARE).max(QUERY_BYTES_LEAST).min(own) }
 }
 
-pub(crate) fn in_force(live: &Live) -> Settings {
+pub(crate) fn in_force(live: &ActiveSettings) -> Settings {
     let (values, defaults) = (&live.settings, Settings::default());
     Settings {
         timeout_ms: values.number(ConfigKey::SearchTimeout),

@@ -1,4 +1,5 @@
 //! The `simurgh` binary: parses the command line, then runs the server or a tool.
+#![forbid(unsafe_code)]
 
 mod address_space;
 mod allocator;

@@ -24,7 +24,7 @@ pub struct Debugged {
 
 /// One version of the configuration, in each form that readers need.
 #[derive(Clone, Debug)]
-pub struct Live {
+pub struct ActiveSettings {
     /// By name and as text: CONFIG GET, SET and REWRITE.
     pub settings: ConfigValues,
     /// The typed form.
@@ -39,7 +39,7 @@ pub struct Live {
     storage_for_import: simurgh_storage::HandlerSettings,
 }
 
-impl Live {
+impl ActiveSettings {
     pub fn new(settings: ConfigValues, debugged: Debugged) -> Self {
         let mut config = settings.config();
         config.packing.list_plain = debugged.list_plain;
@@ -104,7 +104,7 @@ pub struct Configuration {
     pub saving: Lock<()>,
     generation: AtomicU64,
     news: Arc<News>,
-    current: Lock<Arc<Live>>,
+    current: Lock<Arc<ActiveSettings>>,
     debugged: Lock<Debugged>,
     mirror: Lock<Option<Arc<dyn SettingsMirror>>>,
 }
@@ -114,7 +114,7 @@ impl Configuration {
     #[must_use]
     pub fn new(settings: ConfigValues, news: Arc<News>) -> Self {
         let renames = settings.renames().clone();
-        let current = Lock::new(Arc::new(Live::new(settings, Debugged::default())));
+        let current = Lock::new(Arc::new(ActiveSettings::new(settings, Debugged::default())));
         Self {
             renames,
             changing: Lock::default(),
@@ -136,7 +136,7 @@ impl Configuration {
 
     /// The current version.
     #[must_use]
-    pub fn current(&self) -> Arc<Live> {
+    pub fn current(&self) -> Arc<ActiveSettings> {
         self.current.lock().clone()
     }
 
@@ -146,7 +146,7 @@ impl Configuration {
             mirror.settings(&settings);
         }
         let debugged = *self.debugged.lock();
-        *self.current.lock() = Arc::new(Live::new(settings, debugged));
+        *self.current.lock() = Arc::new(ActiveSettings::new(settings, debugged));
         self.announce();
         self.news.announce(Topic::State);
     }

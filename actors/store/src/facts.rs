@@ -1,4 +1,4 @@
-//! What nodes testify to the simulator's judges (`rehearsal::testify`). Other builds create none of these.
+//! What nodes report to the simulator's judges (`sim_hooks::report_fact`). Other builds create none of these.
 
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId};
@@ -62,7 +62,7 @@ pub enum GroupFact {
     /// The primary of an epoch serves these slots from now on.
     Serves { epoch: u64, group: GroupId, slots: SlotSet },
     /// A member has dropped what its log had beyond the offset `fork`. It ended at `from`, and now ends at `to`.
-    CutBack { from: Option<LogPlace>, fork: u64, to: Option<LogPlace> },
+    Rewound { from: Option<LogPlace>, fork: u64, to: Option<LogPlace> },
     /// A member lets its clients see the stream up to this end.
     Shown(LogEnd),
 }

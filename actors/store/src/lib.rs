@@ -13,7 +13,7 @@
 //! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
 //! | `verdict` | what a move of data would lose, and whether it may go on |
 //! | `services`, `news` | the supervision tree; waits for what actors publish |
-
+#![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod configuration;

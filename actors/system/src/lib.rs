@@ -8,6 +8,7 @@
 //! | `http`, `sampling` | the HTTP port: health and metrics; choosing and exporting traces |
 //! | `listener` | the task that accepts connections |
 //! | `connection`, `heartbeat` | the connection actor, with its buffers and limits; a sign of life of a core |
+#![forbid(unsafe_code)]
 
 mod connection;
 mod heartbeat;

@@ -208,7 +208,7 @@ async fn carry_out(import: &Import<'_>, existing_list: Option<&Path>, progress: 
     let plan = import.plan(progress).await.context(REFUSED)?;
     let mut tally = Tally::new(existing_list).context(REFUSED)?;
     if import.rules.is_dry_run {
-        import.rehearse(&plan, &mut tally, progress).await.context("the import would fail")?;
+        import.dry_run(&plan, &mut tally, progress).await.context("the import would fail")?;
     } else {
         import.write(&plan, &mut tally, progress).await.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
     }
@@ -260,14 +260,14 @@ impl Import<'_> {
         Ok(plan)
     }
 
-    /// Checks the rights to the keys and the room for them. A rehearsal costs a pass, so it runs only if it can tell more.
+    /// Checks the rights to the keys and the room for them. A dry run costs a pass, so it runs only if it can tell more.
     async fn check_keys(&self, plan: &Plan, progress: &mut Progress<'_>) -> Result<()> {
         let room = self.check_room(plan, &plan.contents.demand);
         // Keys that exist need no room, as when an interrupted import is run again.
         let may_need_less = !self.rules.replaces && plan.primaries.iter().any(|primary| primary.info.keys() > 0);
         let may_restrict_keys = plan.primaries.iter().any(|primary| primary.may_restrict_keys);
-        let needs_rehearsal = if room.is_ok() { may_restrict_keys } else { may_need_less };
-        if needs_rehearsal { self.rehearse(plan, &mut Tally::default(), progress).await } else { room }
+        let needs_dry_run = if room.is_ok() { may_restrict_keys } else { may_need_less };
+        if needs_dry_run { self.dry_run(plan, &mut Tally::default(), progress).await } else { room }
     }
 
     fn check_room(&self, plan: &Plan, demand: &room::Demand) -> Result<()> {
@@ -276,8 +276,8 @@ impl Import<'_> {
     }
 
     /// Asks for each key whether it may be written and whether it exists, and checks the room for the others.
-    async fn rehearse(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
-        self.send_keys(plan, SendMode::Rehearse, tally, progress).await?;
+    async fn dry_run(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
+        self.send_keys(plan, SendMode::DryRun, tally, progress).await?;
         self.check_room(plan, if self.rules.replaces { &plan.contents.demand } else { &tally.demand })
     }
 
@@ -309,7 +309,7 @@ impl Import<'_> {
         let filter = KeyFilter::new(&self.rules.patterns);
         let codec = ValueCodec::new();
         // Only a built value shows its size, and whether it is empty.
-        let builds_all = mode == SendMode::Rehearse || plan.contents.has_empty_values;
+        let builds_all = mode == SendMode::DryRun || plan.contents.has_empty_values;
         let send = async |item: RawItem<'_>| {
             let now_ms = time::wall_ms();
             match filter.sort(item, now_ms) {
@@ -323,9 +323,9 @@ impl Import<'_> {
             }
             Ok(())
         };
-        let label = if mode == SendMode::Rehearse { "Looking for the keys in the target" } else { "Importing" };
+        let label = if mode == SendMode::DryRun { "Looking for the keys in the target" } else { "Importing" };
         self.source.read(label, progress, send).await?;
         let watch = sender.finish().await?;
-        if mode == SendMode::Rehearse { Ok(()) } else { watch.check(self.access).await }
+        if mode == SendMode::DryRun { Ok(()) } else { watch.check(self.access).await }
     }
 }

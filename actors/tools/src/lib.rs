@@ -1,5 +1,5 @@
 //! The command line, and the tools that work on data files or running servers.
-
+#![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 mod argument_kinds;

@@ -92,7 +92,7 @@ pub(super) enum Applicant {
     Waiting,
     /// It would form a group with exactly these nodes.
     Forms {
-        roster: Vec<NodeId>,
+        founders: Vec<NodeId>,
         has_keys: bool,
     },
     Joins {

@@ -1,6 +1,7 @@
 //! Checkers of client histories, one file for each rule. The simulator and the stress run share them.
 //!
 //! A judge takes a history and returns what is wrong with it. It uses no code of the server that it judges.
+#![forbid(unsafe_code)]
 #![allow(clippy::wildcard_enum_match_arm, reason = "a judge treats every outcome that its rule does not name alike")]
 
 pub mod append;

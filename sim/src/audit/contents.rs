@@ -49,7 +49,7 @@ impl Contents {
         let all = node.store.shards.all();
         let mut held = crate::busy::try_hold(node, all)?;
         let status = Some(node.status()).filter(|status| !status.is_loading)?;
-        let definitions = node.store.indexes.roster().catalog.commands();
+        let definitions = node.store.indexes.index_set().catalog.commands();
         let catalog = definitions.iter().map(|words| words.join(&b' ').escape_ascii().to_string()).collect();
         let mut contents = Self { catalog, ..Self::default() };
         contents.catalog.extend(node.store.scripting.libraries().all().map(|it| it.source.escape_ascii().to_string()));

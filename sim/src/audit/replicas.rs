@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_system::facts::HistoryOffered;
 
 use super::{Contents, Way};
@@ -16,7 +16,7 @@ use crate::world::{Finding, SimWorld};
 /// The ids under which primaries begin a full sync. Such an id may begin and end between two looks.
 fn watch_offered_ids() -> mpsc::Receiver<String> {
     let (sender, ids) = mpsc::channel();
-    rehearsal::add_judge(move |fact| {
+    sim_hooks::add_judge(move |fact| {
         if let Some(HistoryOffered { id, is_by_primary: true }) = fact.downcast_ref() {
             // The receiver is gone once the timeline is over.
             let _ = sender.send(id.clone());

@@ -108,7 +108,7 @@ impl SlotInvariants {
     /// The source is fenced and the target does not serve yet, so both must have the same keys.
     fn judge_handover(&self, map: &ClusterMap, migration: &Migration) -> Verdict {
         let arrived = map.groups[&migration.to].arrived;
-        // A primary without members waits for its own disk, and testifies no commits.
+        // A primary without members waits for its own disk, and reports no commits.
         let has_members = map.groups[&migration.to].reign.as_ref().is_some_and(|reign| reign.members.len() > 1);
         let mark = self.marks.get(&(migration.to, arrived.offset)).zip(self.committed.get(&migration.to));
         if has_members && mark.is_none_or(|(needed, (_, committed))| committed < needed) {

@@ -18,7 +18,7 @@ mod mishaps;
 mod moves;
 mod tags;
 
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 
 use crate::director::direct;
 use crate::group::{Invariants, SimGroup};
@@ -34,7 +34,7 @@ pub async fn run(world: SimWorld) {
     let mut of_groups = Invariants::new(cluster.nodes.clone());
     let mut of_slots = SlotInvariants::new(cluster.clone());
     let nodes = cluster.nodes.clone();
-    rehearsal::add_judge(move |fact| {
+    sim_hooks::add_judge(move |fact| {
         of_groups.judge(fact);
         if !nodes.is_copy_current() {
             of_slots.judge(fact);

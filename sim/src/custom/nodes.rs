@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use simurgh_cluster::group::{ClusterMap, GroupId, GroupView, MigrationState};
-use simurgh_kernel::{core, rehearsal, time};
+use simurgh_kernel::{core, sim_hooks, time};
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_system::facts::GroupFact;
@@ -53,7 +53,7 @@ impl CustomNodes {
         let settings = configuration.of_node(0);
         let nodes = Arc::new(Self { world: world.clone(), group, topology, settings, roles: Mutex::default() });
         let observer = nodes.clone();
-        rehearsal::add_judge(move |fact| {
+        sim_hooks::add_judge(move |fact| {
             if let Some(GroupFact::Stepped { view, .. }) = fact.downcast_ref() {
                 observer.observe(view);
             }

@@ -10,7 +10,7 @@ use super::file::SECTOR;
 use super::names::{Inode, parent};
 use super::{DiskState, Platter};
 use crate::random::SeededRandom;
-use simurgh_storage::aof::room;
+use simurgh_storage::aof::preallocation;
 
 /// The directory that is damaged.
 const DIRECTORY: &str = "appendonlydir";
@@ -69,7 +69,7 @@ impl DiskState {
     fn damage(&mut self, random: &mut SeededRandom) -> Option<DiskDamage> {
         let names: Vec<(String, Inode)> = self.names.all().filter(|(path, _)| parent(path) == DIRECTORY).collect();
         let sizes = names.into_iter().filter_map(|(path, inode)| {
-            let length = self.files.get(&inode).map_or(0, |file| room::begins(file.bytes()));
+            let length = self.files.get(&inode).map_or(0, |file| preallocation::begins(file.bytes()));
             (length > 0).then_some((path, inode, length))
         });
         let files: Vec<_> = sizes.collect();

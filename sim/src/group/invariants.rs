@@ -1,4 +1,4 @@
-//! The judges of what nodes testify, at the moment at which it becomes true. `docs/contributors/simulation.md` lists the invariants.
+//! The judges of what nodes report, at the moment at which it becomes true. `docs/contributors/simulation.md` lists the invariants.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,7 +103,7 @@ impl Invariants {
                 })
             }
             GroupFact::Committed(place) => self.judge_commit(*place),
-            GroupFact::CutBack { from, fork, to } => self.judge_cut(from.zip(*to), *fork),
+            GroupFact::Rewound { from, fork, to } => self.judge_cut(from.zip(*to), *fork),
             GroupFact::ReadsConfirmed { epoch } => require(self.committed_in(*epoch).is_some(), || {
                 format!("I12: epoch {epoch} answers a read before it commits")
             }),

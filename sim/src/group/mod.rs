@@ -9,7 +9,7 @@
 //! | `resolver`, `twin` | faults of the name server; a second installation from copies of the folders |
 //! | `orders`, `procedures` | an operator's commands: those for any moment, and those that rebuild a group |
 //! | `clients`, `journal` | clients that stay with one node whatever its role, and the judge of what they are told |
-//! | `invariants`, `copies` | the judges of what nodes testify after each step |
+//! | `invariants`, `copies` | the judges of what nodes report after each step |
 //! | `lasting` | a fault that stays, and the judges of service meanwhile |
 //! | `ending` | what must hold once all faults have ended |
 //! | `cost` | the trips and syncs of a write and of a read |
@@ -33,7 +33,7 @@ mod secret;
 mod steps;
 mod twin;
 
-use simurgh_kernel::{core, rehearsal};
+use simurgh_kernel::{core, sim_hooks};
 use simurgh_protocol::mistakes::SearchMistake;
 
 use crate::director::{Steps, direct, drills};
@@ -56,7 +56,7 @@ const COST_COUNTED_ONE_IN: u64 = 10;
 pub async fn run(world: SimWorld) {
     let group = SimGroup::draw(&world);
     let mut invariants = Invariants::new(group.clone());
-    rehearsal::add_judge(move |fact| invariants.judge(fact));
+    sim_hooks::add_judge(move |fact| invariants.judge(fact));
     direct(world, GroupSteps::new(group)).await;
 }
 

@@ -7,7 +7,7 @@ mod roles;
 
 use std::any::Any;
 
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 use simurgh_system::facts::{Demoted, DiskFact, GroupFact, HistoryOffered, Purged};
 
 use crate::options::Course;
@@ -16,7 +16,7 @@ use crate::verdict::Verdict;
 use crate::world::{Finding, SimNode, SimWorld};
 use elections::Elections;
 
-/// Judges what the world's nodes testify from now on, unless a mistake is planted: that must show to the clients.
+/// Judges what the world's nodes report from now on, unless a mistake is planted: that must show to the clients.
 pub fn watch(world: &SimWorld) {
     // The operator also starts servers from other disks on the node's machine.
     if !world.options.scenario.is_sound() || world.options.course == Course::Operator {
@@ -25,7 +25,7 @@ pub fn watch(world: &SimWorld) {
     let world = world.clone();
     // After a mishap the nodes may start from older copies of their folders, and hold an epoch's election again.
     let mut elections = (world.options.course != Course::Mishaps).then(Elections::default);
-    rehearsal::add_judge(move |fact| {
+    sim_hooks::add_judge(move |fact| {
         let Some(node) = world.nodes.iter().find(|node| node.machine.is_current()) else { return };
         moment_of(fact).into_iter().for_each(moments::come);
         if let Err(what) = judge(node, fact, elections.as_mut())

@@ -1,5 +1,5 @@
 //! Rare states steer the search. A *moment* is a place in the server that a node comes to: a mark, a statement that logs, or a
-//! fact that it testifies. In a timeline, faults wait in ambush at such moments. A campaign keeps the seeds that have come to
+//! fact that it reports. In a timeline, faults wait in ambush at such moments. A campaign keeps the seeds that have come to
 //! the rarest ones, and runs *branches* that leave a seed's timeline there.
 
 #[cfg(madsim)]

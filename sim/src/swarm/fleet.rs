@@ -72,7 +72,7 @@ pub struct FleetState {
     pub token: Option<(Mark, String)>,
     pub marks: u64,
     /// How often files were judged without a crash since the director's last step.
-    pub rehearsals: u64,
+    pub crashes_tried: u64,
     /// Set in the end, when nodes stay down.
     pub is_over: bool,
 }

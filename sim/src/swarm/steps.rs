@@ -136,7 +136,7 @@ impl SwarmSteps {
     }
 
     async fn step(&mut self) {
-        self.fleet.state().rehearsals = 0;
+        self.fleet.state().crashes_tried = 0;
         let node = self.choose_node();
         let is_replica = self.fleet.state().members[node].parent.is_some();
         let is_group = self.fleet.members.len() > 1;

@@ -93,19 +93,19 @@ impl Witness<'_> {
             tally::reach("a crash came right behind a promise");
             fleet.crash(node, if survives == Survives::Kill { Crash::Kill } else { Crash::Power });
         } else {
-            self.rehearse_crash(node, survives);
+            self.try_crash(node, survives);
         }
     }
 
     /// Judges the files that a crash at this moment would leave, while the node goes on.
-    fn rehearse_crash(&mut self, node: usize, survives: Survives) {
+    fn try_crash(&mut self, node: usize, survives: Survives) {
         let fleet = self.fleet.clone();
         // Loading costs much, so it gets rarer until the director's next step.
-        let rehearsals = fleet.state().rehearsals;
-        if !self.random.chance(1 + rehearsals * rehearsals / 8) {
+        let crashes_tried = fleet.state().crashes_tried;
+        if !self.random.chance(1 + crashes_tried * crashes_tried / 8) {
             return;
         }
-        fleet.state().rehearsals += 1;
+        fleet.state().crashes_tried += 1;
         let copy = fleet.world.nodes[node].platter.fork(self.random.bits());
         if survives == Survives::PowerLoss {
             copy.lose_power();

@@ -6,7 +6,7 @@
 
 use std::io;
 
-use simurgh_kernel::rehearsal::SLICE;
+use simurgh_kernel::sim_hooks::SLICE;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 

@@ -1,4 +1,5 @@
 //! The handlers of data commands, with one folder for each data type. Rows in `protocol/commands` name them by these paths.
+#![forbid(unsafe_code)]
 
 pub mod array;
 pub mod bitmap;

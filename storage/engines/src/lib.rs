@@ -17,6 +17,7 @@
 //! assert_eq!(engine.view()?.scan(&KeyRange::prefix(b"b"), 4096)?.records[0].value, "simurgh");
 //! # Ok::<(), simurgh_engines::Error>(())
 //! ```
+#![cfg_attr(not(feature = "lmdb"), forbid(unsafe_code))]
 
 mod batch;
 mod contract;

@@ -338,7 +338,7 @@ pub trait Shards: Send {
     /// The log position of the latest change that a read of the held shards may have seen.
     #[inline]
     fn last_position(&mut self) -> u64 {
-        (self.held() - ShardSet::GATE).iter().map(|index| self.shard(index).log_position).max().unwrap_or(0)
+        (self.held() - ShardSet::SCRIPT_LOCK).iter().map(|index| self.shard(index).log_position).max().unwrap_or(0)
     }
 
     /// Takes shard `next` if that needs no queueing, and then gives up shard `done`, if any.
@@ -351,7 +351,7 @@ pub trait Shards: Send {
         false
     }
 
-    /// Asks for more shards ahead of all who wait, which needs the gate. After false, the caller must ask again.
+    /// Asks for more shards ahead of all who wait, which needs the script lock. After false, the caller must ask again.
     fn try_overtake(&mut self, _wanted: ShardSet) -> bool {
         false
     }

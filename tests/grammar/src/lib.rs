@@ -6,6 +6,7 @@
 //!
 //! To add a group of commands: a file beside `commands.rs` with a function that makes one of them, and its line in
 //! `GROUPS` and in `swarm/families.rs`. Take keys and expiries from `scope.rs`, because the two entries differ in them.
+#![forbid(unsafe_code)]
 #![allow(clippy::wildcard_enum_match_arm, reason = "most rules hold for every dialect but one")]
 
 mod array;

@@ -1,7 +1,7 @@
 //! Damage in the last group of the append-only file. After an idle moment or a stop, it must be refused and not cut as
 //! a torn write.
 
-use simurgh_storage::aof::room;
+use simurgh_storage::aof::preallocation;
 use simurgh_tests::kit::{connect, start, wait_until};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
@@ -16,7 +16,7 @@ fn log_of(server: &Server) -> PathBuf {
 
 /// Whether the last line of the log says that all of it was synced: `#SUM:<position>:<the same>:...`.
 fn ends_vouched_for(log: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(&log[..room::begins(log)]);
+    let text = String::from_utf8_lossy(&log[..preallocation::begins(log)]);
     let Some(line) = text.lines().last().and_then(|line| line.strip_prefix("#SUM:")) else { return false };
     let mut fields = line.split(':');
     fields.next() == fields.next()

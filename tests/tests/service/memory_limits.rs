@@ -180,7 +180,7 @@ fn with_eviction_nothing_is_refused() {
 /// Each evicted key frees one kilobyte, and causes messages of ten.
 #[test]
 fn the_messages_of_an_eviction_evict_no_further_keys() {
-    // On a busy machine, a second thread may not run within the grace of its listeners' messages.
+    // On a busy machine, a second thread may not run within the delivery window of its listeners' messages.
     let options = "--threads 1 --maxmemory-policy allkeys-lru --appendonly no --notify-keyspace-events Ee";
     let server = start(&options.split(' ').collect::<Vec<_>>());
     let mut client = connect(&server);

@@ -1,6 +1,6 @@
 //! The figures of INFO, LATENCY and CLIENT match the server's files and clients.
 
-use simurgh_storage::aof::room;
+use simurgh_storage::aof::preallocation;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect, info_number, start, wait_for_info, wait_until};
 use simurgh_tests::server::Server;
@@ -11,7 +11,7 @@ fn log_bytes(server: &Server) -> u64 {
     let lengths = folder.read_dir().expect("it is there").map(|entry| {
         let entry = entry.expect("an entry");
         let is_data = !entry.file_name().to_string_lossy().ends_with(".manifest");
-        if is_data { room::begins(&std::fs::read(entry.path()).expect("it is there")) as u64 } else { 0 }
+        if is_data { preallocation::begins(&std::fs::read(entry.path()).expect("it is there")) as u64 } else { 0 }
     });
     lengths.sum()
 }

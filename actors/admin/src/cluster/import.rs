@@ -4,7 +4,7 @@ use super::slots::parse_ranges;
 use super::view;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::migration::MARK_REPLY;
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::session::ImportSession;
@@ -111,7 +111,7 @@ fn mark(client: &mut Client, is_last: bool, shards: &mut dyn Shards) -> Result<(
     let (head, start) = (client.node.store.stream.head(), client.reply.len());
     client.reply.simple(&format!("{MARK_REPLY}{}", head.offset));
     if let Some(led) = client.node.store.commitment.led() {
-        rehearsal::testify(|| GroupFact::Marked {
+        sim_hooks::report_fact(|| GroupFact::Marked {
             group: led.group,
             offset: head.offset,
             position: head.file_position,

@@ -132,7 +132,7 @@ fn of_key(database: usize, entry: EntryRef<'_>, now_ms: i64) -> Digest {
 /// DEBUG DIGEST \[unix-time-milliseconds\].
 pub(super) fn all(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     catch_up_indexes(client, shards);
-    let (layout, catalog) = (&client.node.store.layout, encode_catalog(&client.node.store.indexes.roster().catalog));
+    let (layout, catalog) = (&client.node.store.layout, encode_catalog(&client.node.store.indexes.index_set().catalog));
     let now_ms = args.get(2).map_or(Some(client.batch.now_ms), parse_i64).ok_or(CommandError::NotAnInteger)?;
     let mut digest = if catalog.is_empty() { Digest::default() } else { Digest::of(&catalog) };
     for index in 0..layout.shards {

@@ -1,6 +1,6 @@
 //! DEBUG OBJECT, HTSTATS, HTSTATS-KEY, LISTPACK and POPULATE.
 
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 use simurgh_node::client::Client;
 use simurgh_protocol::config::Packing;
 use simurgh_protocol::number::parse_i64;
@@ -24,7 +24,7 @@ pub(super) fn object(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shar
         // Includes expired keys that are not removed yet.
         let entry = cx.database_of(&key).get(&key).ok_or(CommandError::NoSuchKey)?;
         // An address would differ between two runs of a simulated timeline.
-        let address = if rehearsal::is_on() { std::ptr::null() } else { entry.key().as_ptr() };
+        let address = if sim_hooks::is_on() { std::ptr::null() } else { entry.key().as_ptr() };
         let (encoding, length) = (entry.encoding_name(), serialized_length(entry));
         let (lru, idle) = match policy {
             access::AccessPolicy::Lru => (entry.access(), access::idle_seconds(entry.access(), now_ms)),

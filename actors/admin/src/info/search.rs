@@ -5,10 +5,10 @@ use simurgh_storage::SLOTS;
 
 pub(super) fn search(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (indexes, bytes) = (&source.node.store.indexes, source.node.store.memory.index_bytes());
-    let (roster, cursors) = (indexes.roster(), indexes.cursors.lock().count());
-    let building = roster.members.iter().map(|member| &member.life).filter(|life| !life.is_walked());
+    let (index_set, cursors) = (indexes.index_set(), indexes.cursors.lock().count());
+    let building = index_set.members.iter().map(|member| &member.life).filter(|life| !life.is_walked());
     let least_slots = building.clone().map(|life| life.walked_slots()).min().unwrap_or(SLOTS);
-    lines.field("search_number_of_indexes", roster.members.len());
+    lines.field("search_number_of_indexes", index_set.members.len());
     lines.field("search_used_memory_indexes", bytes);
     // Redis gives this size in mebibytes, without a unit.
     lines.field("search_used_memory_indexes_human", format_args!("{:.2}", bytes as f64 / f64::from(1 << 20)));

@@ -4,7 +4,7 @@ use super::lane::Lanes;
 use super::occupancy::Visits;
 use super::{Job, QueuedLocks, members};
 use crate::core::AbortOnUnwind;
-use crate::rehearsal::may_be_preempted;
+use crate::sim_hooks::may_be_preempted;
 use simurgh_protocol::ShardSet;
 
 /// A hold without a lifetime, which can move with its job. Dropping it leaves its locks held for ever.
@@ -50,11 +50,11 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         Self { owner, set, visits: Visits::default() }
     }
 
-    /// The held locks, without the gate.
+    /// The held locks, without the script lock.
     #[must_use]
     #[inline]
     pub fn set(&self) -> ShardSet {
-        self.set - ShardSet::GATE
+        self.set - ShardSet::SCRIPT_LOCK
     }
 
     /// Whether lock `index` is held.
@@ -64,10 +64,10 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         self.set.has(index)
     }
 
-    /// The held locks, including the gate.
+    /// The held locks, including the script lock.
     #[must_use]
     #[inline]
-    pub fn set_with_gate(&self) -> ShardSet {
+    pub fn set_with_script_lock(&self) -> ShardSet {
         self.set
     }
 
@@ -118,9 +118,9 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
     /// open: the caller must repeat the call until it succeeds, and may await [`QueuedLocks::until_overtaken`] in between.
     ///
     /// # Panics
-    /// Without the gate. Two holds that wait in this way could wait for each other.
+    /// Without the script lock. Two holds that wait in this way could wait for each other.
     pub fn try_overtake(&mut self, wanted: ShardSet) -> bool {
-        assert!(self.has(ShardSet::GATE_INDEX), "only the holder of the gate waits for more locks");
+        assert!(self.has(ShardSet::SCRIPT_LOCK_INDEX), "only the holder of the script lock waits for more locks");
         self.set |= self.owner.with_queue(|queue| queue.overtake(wanted - self.set, self.owner));
         self.set.covers(wanted)
     }

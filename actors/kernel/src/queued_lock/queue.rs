@@ -28,7 +28,7 @@ const SHORT_QUEUE: usize = 16;
 pub(super) struct Ticket(pub u64);
 
 impl Ticket {
-    /// Of the gate's holder.
+    /// Of the script lock's holder.
     pub const OVERTAKING: Self = Self(0);
 }
 

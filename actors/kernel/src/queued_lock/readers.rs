@@ -62,7 +62,7 @@ impl<S: Send + Sync, J: Job<S> + ?Sized> QueuedLocks<S, J> {
     #[inline]
     pub fn share(&self, reader: usize, wanted: ShardSet) -> Option<Share<'_, S, J>> {
         let slot = self.readers.0.get(reader).filter(|slot| !slot.is_taken.swap(true, Acquire))?;
-        let mut share = Share { owner: self, slot, set: wanted - ShardSet::GATE };
+        let mut share = Share { owner: self, slot, set: wanted - ShardSet::SCRIPT_LOCK };
         slot.announce(share.set);
         fence(SeqCst);
         for index in share.set.iter().filter(|index| !self.locks[*index].lane.share()) {

@@ -104,9 +104,9 @@ fn long_holds_that_overlap_do_not_starve_a_waiter() {
 }
 
 #[test]
-fn the_holder_of_the_gate_overtakes_all_waiters() {
+fn the_holder_of_the_script_lock_overtakes_all_waiters() {
     let locks = three_locks();
-    let mut script = locks.try_hold(ShardSet::GATE | ShardSet::one(1)).unwrap();
+    let mut script = locks.try_hold(ShardSet::SCRIPT_LOCK | ShardSet::one(1)).unwrap();
     let reader = hold(&locks, 0b100);
     queue(&locks, 0b100, 'a');
     queue(&locks, 0b011, 'b');

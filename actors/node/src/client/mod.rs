@@ -22,7 +22,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::{Effects, Random, Shards};
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::shard::hold::ShardJob;
 use std::any::Any;
 use std::sync::Arc;
@@ -122,7 +122,7 @@ impl Client {
 
     /// The configuration in force for this batch.
     #[must_use]
-    pub fn live(&self) -> &Arc<Live> {
+    pub fn live(&self) -> &Arc<ActiveSettings> {
         &self.session.live
     }
 

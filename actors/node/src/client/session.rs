@@ -15,7 +15,7 @@ use simurgh_protocol::Args;
 use simurgh_protocol::acl::AclRequest;
 use simurgh_protocol::command::{Command, CommandTraits, Origin};
 use simurgh_protocol::resp::Limits;
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::ReplicaCandidate;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub struct Session {
     pub(crate) node: Arc<Node>,
     pub(crate) shared: Arc<ClientShared>,
     /// The configuration, as of `generation`.
-    pub live: Arc<Live>,
+    pub live: Arc<ActiveSettings>,
     generation: u64,
     /// The rules for the command that runs now, or runs next.
     pub rules: &'static Rules,

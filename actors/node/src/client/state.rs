@@ -40,8 +40,8 @@ pub struct BatchState {
     pub skips_loads: bool,
     /// It outlasts the batch.
     pub contention: Contention,
-    pub room: Room,
-    pub venue: Venue,
+    pub headroom: MemoryHeadroom,
+    pub runs_on: RunsOn,
     /// It outlasts the batch.
     pub standing: Standing,
 }
@@ -67,16 +67,16 @@ impl BatchState {
 
 /// Where the next request runs (`execution/long_command.rs`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Venue {
+pub enum RunsOn {
     /// On the thread that holds its shards.
     #[default]
-    Here,
+    Core,
     /// The request is long, and waits for a hold of its own.
-    Due,
+    WorkerNext,
     /// This is the worker.
-    Away,
+    Worker,
     /// This is the worker, and its one request has ended.
-    Done,
+    WorkerDone,
 }
 
 /// What the replies of one hold wait for. Each hold begins with a new one.
@@ -108,7 +108,7 @@ impl HoldState {
 
 /// Whether there is room for the next command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Room {
+pub enum MemoryHeadroom {
     /// Not checked yet.
     #[default]
     Unknown,
@@ -120,7 +120,7 @@ pub enum Room {
     Awaited(u16),
 }
 
-impl Room {
+impl MemoryHeadroom {
     /// The shard that the request needs besides its own, if any.
     #[inline]
     pub fn awaited_shards(self) -> ShardSet {
@@ -207,8 +207,8 @@ pub enum ScriptAttempt {
 /// What an abandoned script needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lack {
-    /// Only the scripts' gate.
-    Gate,
+    /// Only the script lock.
+    ScriptLock,
     /// All shards.
     Shards,
     /// The indexes must catch up first.

@@ -8,7 +8,7 @@ use crate::client::incoming::{Incoming, Prepared};
 use crate::client::output::Output;
 use crate::client::rules::WriteChecks;
 use crate::client::session::{ImportSession, Session};
-use crate::client::state::{Room, ScriptRules, ScriptState};
+use crate::client::state::{MemoryHeadroom, ScriptRules, ScriptState};
 use crate::client::transaction::Transaction;
 use crate::execution::cases::SpecialCases;
 use crate::execution::mixed_group::check_old_peers;
@@ -51,7 +51,7 @@ fn refuse_if(condition: bool, text: &'static str) -> Verdict {
 /// The parts of a client that decide whether its command may run.
 pub struct Admission<'a> {
     pub(super) session: &'a Session,
-    pub(super) room: Room,
+    pub(super) room: MemoryHeadroom,
     pub(super) reply: &'a Output,
     script: &'a ScriptState,
     effects: &'a Effects,
@@ -61,7 +61,7 @@ impl<'a> Admission<'a> {
     #[inline(always)]
     pub fn of(client: &'a Client) -> Self {
         let Client { session, batch, reply, script, effects, .. } = client;
-        Self { session, room: batch.room, reply, script, effects }
+        Self { session, room: batch.headroom, reply, script, effects }
     }
 
     /// The command that a request names, if it exists, has the right number of arguments and is admitted.
@@ -156,7 +156,7 @@ impl<'a> Admission<'a> {
         if has_role_rules(self.session) {
             check_script_role(self.session, flags)?;
         }
-        let is_full = self.room == Room::None || Residence(self.session).is_full();
+        let is_full = self.room == MemoryHeadroom::None || Residence(self.session).is_full();
         let has_no_room = is_full && !(flags.are_given && flags.allow_oom);
         if flags.are_given && !flags.no_writes {
             refuse_if(is_ro, "ERR Can not execute a script with write flag using *_ro command.")?;

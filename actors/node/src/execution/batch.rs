@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::{Lack, Room, ScriptAttempt, Venue};
+use crate::client::state::{Lack, MemoryHeadroom, RunsOn, ScriptAttempt};
 use crate::client::wait::{Attendant, GivenUp};
 use crate::execution::admit::{Admission, is_held_back};
 use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth, shards_to_evict_from};
@@ -74,9 +74,9 @@ pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
             continue;
         }
         client.make_room();
-        if let Room::Awaited(index) = client.batch.room {
+        if let MemoryHeadroom::Awaited(index) = client.batch.headroom {
             wanted |=
-                client.batch.room.awaited_shards() | shards_to_evict_from(node, &client.session.live, index.into());
+                client.batch.headroom.awaited_shards() | shards_to_evict_from(node, &client.session.live, index.into());
         }
         if wanted.is_empty() {
             client.run_without_shards();
@@ -112,14 +112,14 @@ fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
 /// Runs a client whose shards are held. Returns `None` if a long script or command has taken client and shards with it.
 #[inline]
 pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
-    if let Room::Awaited(index) = client.batch.room {
-        client.batch.room = evict_awaited(&client.node, held, index.into());
+    if let MemoryHeadroom::Awaited(index) = client.batch.headroom {
+        client.batch.headroom = evict_awaited(&client.node, held, index.into());
         client.tell_before();
     }
     if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.needs_fiber(next)) {
         return run_in_fibers(client, held);
     }
-    if client.batch.venue == Venue::Due {
+    if client.batch.runs_on == RunsOn::WorkerNext {
         if !finds_place(&mut client, JobKind::Command) {
             return Some(client);
         }
@@ -138,7 +138,7 @@ fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Bo
     let limited_since = client.batch.limited_since;
     while let Some(next) = client.incoming.peek().filter(|next| client.needs_fiber(next)) {
         let needed = client.shards_wanted(next);
-        if !held.set_with_gate().covers(needed) || !finds_place(&mut client, JobKind::Script) {
+        if !held.set_with_script_lock().covers(needed) || !finds_place(&mut client, JobKind::Script) {
             break;
         }
         let requests_left = client.incoming.waiting().len();
@@ -157,7 +157,7 @@ fn finds_place(client: &mut Client, kind: JobKind) -> bool {
     let must_wait = !client.node.long_jobs.lane(&client.shared, kind).admits(&mut client.batch.standing);
     if must_wait {
         client.pending.wait_and_repeat(move |connection| Box::pin(wait_for_place(connection, kind)));
-        (client.batch.room, client.batch.limited_since) = (Room::Unknown, None);
+        (client.batch.headroom, client.batch.limited_since) = (MemoryHeadroom::Unknown, None);
     }
     !must_wait
 }
@@ -207,8 +207,8 @@ impl Client {
         self.batch.ticks = time::ticks();
         self.batch.clock_ticks = self.batch.ticks;
         // A refusal must not rest on what was found before a pause or another wait.
-        if self.batch.room == Room::None {
-            self.batch.room = Room::Unknown;
+        if self.batch.headroom == MemoryHeadroom::None {
+            self.batch.headroom = MemoryHeadroom::Unknown;
         }
         self.reply.limit(&self.session);
         self.reply.due_at = self.reply.len()
@@ -228,12 +228,12 @@ impl Client {
     /// Evicts keys for the next request, if memory is full. No shard may be held.
     #[inline]
     fn make_room(&mut self) {
-        if self.session.live.config.max_memory_bytes > 0 && self.batch.room == Room::Unknown {
-            self.batch.room = if may_grow_data(self) {
+        if self.session.live.config.max_memory_bytes > 0 && self.batch.headroom == MemoryHeadroom::Unknown {
+            self.batch.headroom = if may_grow_data(self) {
                 make_room_for_growth(&self.node, &self.session.live)
             } else {
                 make_room(&self.node, &self.session.live);
-                Room::Enough
+                MemoryHeadroom::Enough
             };
             self.tell_before();
         }
@@ -262,14 +262,16 @@ impl Client {
         if incoming.is_fresh() {
             prefetch(&self.session, incoming.ahead(), held);
         }
-        while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, held.set_with_gate())) {
+        while let Some(next) =
+            incoming.peek().filter(|next| self.may_run_held(incoming, next, held.set_with_script_lock()))
+        {
             if self.node.owed_turns.any() {
                 if let Err(lacking) = owed_turns::serve_before(self, incoming, next, held) {
                     incoming.widen_next(lacking);
                     self.session.transaction.iter_mut().for_each(|transaction| transaction.widen(lacking));
                     break;
                 }
-            } else if next.plain.is_some() && self.batch.venue == Venue::Here && run_plain(self, incoming, held) {
+            } else if next.plain.is_some() && self.batch.runs_on == RunsOn::Core && run_plain(self, incoming, held) {
                 continue;
             }
             let next = &incoming.waiting()[0];
@@ -283,8 +285,8 @@ impl Client {
             if !self.run_request(incoming, next, &mut HeldShards(held)) {
                 if let Some(lacking) = self.effects.lacking.take() {
                     incoming.widen_next(*lacking);
-                } else if self.script.attempt == ScriptAttempt::Repeated(Lack::Gate) {
-                    incoming.widen_next(ShardSet::GATE);
+                } else if self.script.attempt == ScriptAttempt::Repeated(Lack::ScriptLock) {
+                    incoming.widen_next(ShardSet::SCRIPT_LOCK);
                 } else if self.script.attempt.is_repeated() && !self.pending.has_wait() {
                     self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);
                     incoming.widen_next(self.node.locks.all());
@@ -310,23 +312,23 @@ impl Client {
                 set.covers(self.shards_wanted_by_state(next))
             }
             && !is_in_the_way(&self.batch)
-            && matches!(self.batch.venue, Venue::Here | Venue::Away)
+            && matches!(self.batch.runs_on, RunsOn::Core | RunsOn::Worker)
             && (self.script.in_turns || !self.needs_fiber(next))
             && !is_held_back(&self.session, incoming, next)
-            && (max == 0 || self.batch.room != Room::Unknown || !self.node.store.exceeds_memory(max))
+            && (max == 0 || self.batch.headroom != MemoryHeadroom::Unknown || !self.node.store.exceeds_memory(max))
     }
 
     /// Whether the hold ends only because the batch needs another one.
     pub(super) fn continues_with_other_shards(&self, held: &ShardHold<'_>) -> bool {
-        self.incoming
-            .peek()
-            .is_some_and(|next| !held.set_with_gate().covers(self.shards_wanted(next)) || is_in_the_way(&self.batch))
+        self.incoming.peek().is_some_and(|next| {
+            !held.set_with_script_lock().covers(self.shards_wanted(next)) || is_in_the_way(&self.batch)
+        })
     }
 
     /// Whether the next request runs to its end on this thread, in one hold.
     #[inline]
     pub(super) fn runs_in_place(&self) -> bool {
-        self.batch.venue == Venue::Here
+        self.batch.runs_on == RunsOn::Core
             && self.pending.blocked.is_none()
             && self.is_ordinary()
             && self.incoming.peek().is_some_and(|next| !next.needs_fiber)

@@ -25,7 +25,7 @@ use crate::execution::slot_load::note_slot_load;
 use crate::execution::user_limits::meter_late_reply;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::acl::Denial;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
 use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
@@ -246,7 +246,7 @@ impl Client {
         planted!(UnloggedServing, self.effects.recording = false);
         // `Waiter::end` spins meanwhile. Simulated threads share one real thread, so this one would never go on.
         let succeeded =
-            rehearsal::without_stops(|| HandlerCall::new(waiter.command, &waiter.args()).run(self, &mut shards));
+            sim_hooks::without_stops(|| HandlerCall::new(waiter.command, &waiter.args()).run(self, &mut shards));
         planted!(UnloggedServing, self.effects.recording = true);
         let nanos = time::ticks_to_ns(started, time::ticks());
         let mut reply = std::mem::replace(&mut *self.reply, own);

@@ -1,6 +1,6 @@
 //! The special cases that a request may have to consider, as one word of flags.
 
-use crate::client::state::Room;
+use crate::client::state::MemoryHeadroom;
 use crate::execution::admit::Admission;
 use crate::execution::role_rules::has_role_rules;
 
@@ -49,7 +49,7 @@ impl Admission<'_> {
         cases.set(SpecialCases::RESTRICTED, session.identity.is_restricted);
         cases.set(SpecialCases::METERED, session.identity.is_metered);
         cases.set(SpecialCases::QUEUING, session.transaction.is_some());
-        cases.set(SpecialCases::OUT_OF_MEMORY, self.room == Room::None);
+        cases.set(SpecialCases::OUT_OF_MEMORY, self.room == MemoryHeadroom::None);
         cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.snapshots.save_failed());
         cases.set(SpecialCases::ROLE, has_role_rules(session));
         cases.set(SpecialCases::OLD_PEERS, store.replication.has_old_peers());

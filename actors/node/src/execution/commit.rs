@@ -21,7 +21,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::command::{Categories, Command, Origin};
 use simurgh_protocol::{ShardSet, planted, sometimes};
 use simurgh_storage::{Effects, Shards};
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::shard::context::Committer;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
@@ -51,7 +51,7 @@ impl Node {
             self.note_local_writes(effects, shards);
         }
         effects.clear();
-        for index in (shards.held() - ShardSet::GATE).iter() {
+        for index in (shards.held() - ShardSet::SCRIPT_LOCK).iter() {
             shards.shard(index).log_position = position;
         }
         Some(position)
@@ -77,7 +77,7 @@ impl Committer for Node {
         self.prepare_effects(effects);
     }
 
-    fn commit_change(&self, live: &Live, effects: &mut Effects, shards: &mut dyn Shards, index: usize) {
+    fn commit_change(&self, live: &ActiveSettings, effects: &mut Effects, shards: &mut dyn Shards, index: usize) {
         self.commit(effects, shards, 0, time::wall_ms());
         if self.store.indexes.is_fed() {
             self.store.indexes.commit(shards);
@@ -249,7 +249,7 @@ impl Client {
         }
         if let Some(position) = change {
             debug_assert!(
-                (held.set() - ShardSet::GATE).iter().all(|index| held.get(index).log_position == position),
+                (held.set() - ShardSet::SCRIPT_LOCK).iter().all(|index| held.get(index).log_position == position),
                 "a read of any changed shard waits for the change"
             );
             self.session.durability.logged(position);

@@ -6,13 +6,13 @@
 //! `maxmemory-eviction-tenacity` limits the time of a pass; the next command or the timer continues it. As in Redis,
 //! commands are refused only when no key can be evicted.
 
-use crate::client::state::Room;
+use crate::client::state::MemoryHeadroom;
 use crate::execution::dropping::drop_keys;
 use crate::node::Node;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{ShardSet, sometimes};
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::memory::gauge::Stock;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::StorageEngine;
@@ -29,17 +29,17 @@ const QUEUED_STEPS: usize = 4;
 /// Keys evicted between two clock readings.
 const CLOCK_STEP: usize = 8;
 /// The simulator's clock stands still during a pass, so there each step counts as this long.
-const STEP_NS: u64 = if simurgh_kernel::rehearsal::is_on() { 20_000 } else { 0 };
+const STEP_NS: u64 = if simurgh_kernel::sim_hooks::is_on() { 20_000 } else { 0 };
 
 /// Checks the memory limit and evicts keys from idle shards if needed. No shard may be held.
 #[inline]
-pub fn make_room(node: &Arc<Node>, live: &Live) {
+pub fn make_room(node: &Arc<Node>, live: &ActiveSettings) {
     find_room(node, live, Search::ByPublishedStock);
 }
 
 /// As [`make_room`], for a request that is refused without room.
 #[inline]
-pub(super) fn make_room_for_growth(node: &Arc<Node>, live: &Live) -> Room {
+pub(super) fn make_room_for_growth(node: &Arc<Node>, live: &ActiveSettings) -> MemoryHeadroom {
     find_room(node, live, Search::EveryIdleShard)
 }
 
@@ -51,15 +51,15 @@ enum Search {
 }
 
 #[inline]
-fn find_room(node: &Arc<Node>, live: &Live, search: Search) -> Room {
+fn find_room(node: &Arc<Node>, live: &ActiveSettings, search: Search) -> MemoryHeadroom {
     let max = live.config.max_memory_bytes as usize;
     match &node.store.engine {
         Some(engine) if max > 0 => {
             keep_cache(node, engine, max);
-            Room::Enough
+            MemoryHeadroom::Enough
         }
         None if must_evict(node, live) => evict(node, live, search),
-        Some(_) | None => Room::Enough,
+        Some(_) | None => MemoryHeadroom::Enough,
     }
 }
 
@@ -74,7 +74,7 @@ fn keep_cache(node: &Arc<Node>, engine: &StorageEngine, max: usize) -> bool {
 }
 
 #[inline]
-fn must_evict(node: &Node, live: &Live) -> bool {
+fn must_evict(node: &Node, live: &ActiveSettings) -> bool {
     let max = live.config.max_memory_bytes as usize;
     max > 0
         && node.store.exceeds_memory(max)
@@ -103,9 +103,9 @@ pub async fn keep_room(node: &Arc<Node>) {
             return;
         }
         match evict(node, &live, Search::EveryIdleShard) {
-            Room::Enough | Room::Unknown => core::yield_now().await,
-            Room::None => return,
-            Room::Awaited(_) => {
+            MemoryHeadroom::Enough | MemoryHeadroom::Unknown => core::yield_now().await,
+            MemoryHeadroom::None => return,
+            MemoryHeadroom::Awaited(_) => {
                 let queue = |index| node.store.shards.queue(index, ShardMessage::MakeRoom, Effort::steps(QUEUED_STEPS));
                 return (0..node.store.layout.shards).for_each(queue);
             }
@@ -123,32 +123,32 @@ fn patience_ns(tenacity: u32) -> u64 {
 }
 
 #[cold]
-fn evict(node: &Node, live: &Live, search: Search) -> Room {
+fn evict(node: &Node, live: &ActiveSettings, search: Search) -> MemoryHeadroom {
     let mut skipped = 0;
     run_pass(node, live, |pass| evict_from_next(node, pass, &mut skipped, search))
 }
 
 /// For a request that has found no room and then waited for its shards. Their holder may have freed memory, or added keys to evict.
 #[cold]
-pub(super) fn room_after_wait(node: &Node, waits: u8) -> Room {
+pub(super) fn room_after_wait(node: &Node, waits: u8) -> MemoryHeadroom {
     let live = node.configuration.current();
     if !must_evict(node, &live) {
-        return Room::Enough;
+        return MemoryHeadroom::Enough;
     }
     let has_keys = |pass: EvictionPass<'_>| {
         (0..node.store.layout.shards).any(|index| node.store.memory.has_stock(index, pass.least_stock))
     };
     // The keys of a slot that is arriving count as stock, and no search finds them. So the searches are bounded.
     if waits < u8::MAX && EvictionPass::begin(&node.store.shards.context, &live).is_some_and(has_keys) {
-        Room::Unknown
+        MemoryHeadroom::Unknown
     } else {
-        Room::None
+        MemoryHeadroom::None
     }
 }
 
-/// The further shards that a request asks for with [`Room::Awaited`]. If one shard made all the room, it would lose its best keys too.
+/// The further shards that a request asks for with [`MemoryHeadroom::Awaited`]. If one shard made all the room, it would lose its best keys too.
 #[cold]
-pub(super) fn shards_to_evict_from(node: &Node, live: &Live, awaited: usize) -> ShardSet {
+pub(super) fn shards_to_evict_from(node: &Node, live: &ActiveSettings, awaited: usize) -> ShardSet {
     let store = &node.store;
     let least = least_stock(live.config.max_memory_policy);
     let long = node.locks.held_for_long();
@@ -159,11 +159,11 @@ pub(super) fn shards_to_evict_from(node: &Node, live: &Live, awaited: usize) -> 
 
 /// Evicts from the held shards in turn, from `first` on. The result is unknown if they have run out of keys.
 #[cold]
-pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize) -> Room {
+pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize) -> MemoryHeadroom {
     sometimes!(AwaitedEviction);
     let live = node.configuration.current();
     if !must_evict(node, &live) {
-        return Room::Enough;
+        return MemoryHeadroom::Enough;
     }
     let mut next = first;
     run_pass(node, &live, |pass| {
@@ -176,21 +176,29 @@ pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize)
                 return Continue(());
             }
             if pass.is_over {
-                return Break(Room::Enough);
+                return Break(MemoryHeadroom::Enough);
             }
         }
         // The keys of a slot that is arriving count as stock, but cannot be evicted.
-        Break(if Stock::of(held.get(first)) >= pass.least_stock { Room::None } else { Room::Unknown })
+        Break(if Stock::of(held.get(first)) >= pass.least_stock {
+            MemoryHeadroom::None
+        } else {
+            MemoryHeadroom::Unknown
+        })
     })
 }
 
 /// Repeats `step` for as long as it evicts, until there is room or the pass has had its time.
-fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut EvictionPass<'_>) -> ControlFlow<Room>) -> Room {
+fn run_pass(
+    node: &Node,
+    live: &ActiveSettings,
+    mut step: impl FnMut(&mut EvictionPass<'_>) -> ControlFlow<MemoryHeadroom>,
+) -> MemoryHeadroom {
     let gauge = &node.store.memory;
     let max = live.config.max_memory_bytes as usize;
     let Some(mut pass) = EvictionPass::begin(&node.store.shards.context, live) else {
         gauge.note_full(max);
-        return Room::None;
+        return MemoryHeadroom::None;
     };
     let began_ns = time::monotonic_ns();
     let end_ns = began_ns.saturating_add(patience_ns(live.config.max_memory_eviction_tenacity));
@@ -199,7 +207,7 @@ fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut EvictionPass<'_>
     let room = loop {
         let outcome = step(&mut pass);
         if gauge.used() <= max {
-            break Room::Enough;
+            break MemoryHeadroom::Enough;
         }
         if let Break(room) = outcome {
             break room;
@@ -209,11 +217,11 @@ fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut EvictionPass<'_>
         }
         steps += 1;
         if steps % clock_step == 0 && time::monotonic_ns() + steps as u64 * STEP_NS > end_ns {
-            break Room::Enough;
+            break MemoryHeadroom::Enough;
         }
     };
     node.stats.note_latency(&node.configuration, "eviction-cycle", time::monotonic_ns() - began_ns);
-    if room == Room::None {
+    if room == MemoryHeadroom::None {
         gauge.note_full(max);
     }
     room
@@ -228,7 +236,12 @@ fn is_worth_awaiting(node: &Node, index: usize) -> bool {
 /// Evicts from the next idle shard that has a key for it. Breaks if there is no such shard.
 ///
 /// `skipped` says by how many the busy shards that the pass has met exceed those that it has evicted from.
-fn evict_from_next(node: &Node, pass: &mut EvictionPass<'_>, skipped: &mut usize, search: Search) -> ControlFlow<Room> {
+fn evict_from_next(
+    node: &Node,
+    pass: &mut EvictionPass<'_>,
+    skipped: &mut usize,
+    search: Search,
+) -> ControlFlow<MemoryHeadroom> {
     let store = &node.store;
     let first = store.memory.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
     let mut busy = Vec::new();
@@ -249,7 +262,7 @@ fn evict_from_next(node: &Node, pass: &mut EvictionPass<'_>, skipped: &mut usize
             continue;
         };
         if pass.is_over {
-            return Break(Room::Enough);
+            return Break(MemoryHeadroom::Enough);
         }
         if progress == Progress::More {
             *skipped = skipped.saturating_sub(1);
@@ -259,10 +272,10 @@ fn evict_from_next(node: &Node, pass: &mut EvictionPass<'_>, skipped: &mut usize
             return Continue(());
         }
     }
-    let Some(first_busy) = busy.first() else { return Break(Room::None) };
+    let Some(first_busy) = busy.first() else { return Break(MemoryHeadroom::None) };
     let long = node.locks.held_for_long();
     let awaited = busy.iter().find(|index| !long.has(**index)).unwrap_or(first_busy);
-    Break(Room::Awaited(*awaited as u16))
+    Break(MemoryHeadroom::Awaited(*awaited as u16))
 }
 
 #[cfg(test)]

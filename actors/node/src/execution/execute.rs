@@ -17,7 +17,7 @@ use crate::execution::route_wait::route_again;
 use crate::execution::user_limits::{meter, narrow_reply};
 use crate::execution::view::{self, may_take_view};
 use crate::node::Node;
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup};
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::{CommandRules, Context, Shards};
@@ -52,7 +52,7 @@ impl<'a> HandlerCall<'a> {
     #[inline]
     pub fn run(&self, client: &mut Client, shards: &mut dyn Shards) -> bool {
         client.with_context(shards, self.first_hash, |cx| {
-            rehearsal::take_time(|| simurgh_storage::effort::steps(self.command, cx, self.args));
+            sim_hooks::take_time(|| simurgh_storage::effort::steps(self.command, cx, self.args));
             simurgh_storage::execute(self.command, cx, self.args, self.raw)
         })
     }

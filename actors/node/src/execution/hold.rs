@@ -13,7 +13,7 @@
 use crate::client::Client;
 use crate::client::reply_mode::ReplyMode;
 use crate::client::session::Asking;
-use crate::client::state::{HoldState, Room, Venue};
+use crate::client::state::{HoldState, MemoryHeadroom, RunsOn};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Lookup, Origin};
 use simurgh_protocol::{ShardSet, planted};
@@ -52,8 +52,8 @@ impl Client {
         }
         self.pending.census = None;
         self.pending.deferred = None;
-        self.batch.room = Room::Unknown;
-        self.batch.venue = if self.batch.venue == Venue::Away { Venue::Done } else { Venue::Here };
+        self.batch.headroom = MemoryHeadroom::Unknown;
+        self.batch.runs_on = if self.batch.runs_on == RunsOn::Worker { RunsOn::WorkerDone } else { RunsOn::Core };
         self.batch.keep_time(self.batch.ticks);
         let Some((held, own)) = held else { return };
         // Only a data command is known to change nothing but the shards of its own keys.

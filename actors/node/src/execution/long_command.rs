@@ -13,7 +13,7 @@ use super::script::turns::note_wait;
 use super::view::may_take_view;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::Venue;
+use crate::client::state::RunsOn;
 use crate::client::transaction::Transaction;
 use crate::long_jobs::{JobKind, Standing};
 use simurgh_kernel::core::{self, AbortOnUnwind};
@@ -72,11 +72,11 @@ impl Client {
         // With one shard nobody could be served meanwhile.
         let is_long = self.node.store.layout.shards > 1
             && may_be_long(incoming, next)
-            && self.batch.venue == Venue::Here
+            && self.batch.runs_on == RunsOn::Core
             && self.session.authenticated
             && is_long_request(self, incoming, next, held);
         if is_long {
-            self.batch.venue = Venue::Due;
+            self.batch.runs_on = RunsOn::WorkerNext;
             self.node.stats.long_commands.add(1);
         }
         is_long
@@ -112,10 +112,10 @@ pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
         let node = client.node.clone();
         let mut held = node.locks.attach(detached);
         node.store.shards.context.last_visits.publish(&mut held);
-        (client.batch.venue, client.batch.ticks) = (Venue::Away, time::ticks());
+        (client.batch.runs_on, client.batch.ticks) = (RunsOn::Worker, time::ticks());
         client.batch.limited_since = None;
         client.run_held(&mut held);
-        client.batch.venue = Venue::Here;
+        client.batch.runs_on = RunsOn::Core;
         node.store.shards.context.last_visits.withdraw(shards);
         (client, held.detach())
     };

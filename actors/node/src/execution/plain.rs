@@ -7,7 +7,7 @@ use super::slide::Slide;
 use super::wide_hold::WIDE_NS_MAX;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::Room;
+use crate::client::state::MemoryHeadroom;
 use crate::node::Node;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::{Args, ShardSet};
@@ -36,7 +36,7 @@ pub(super) fn run_plain(client: &mut Client, incoming: &mut Incoming, held: &mut
         ResidentReads(client).end(done, held);
     }
     let Some(last) = done.last() else { return false };
-    client.batch.room = Room::Unknown;
+    client.batch.headroom = MemoryHeadroom::Unknown;
     if unusual.is_some() {
         client.end_request(last.found, Some((held, last.placement.shards())));
     }
@@ -60,7 +60,7 @@ impl<'a> Pipeline<'a> {
     fn new(client: &Client, incoming: &'a Incoming, held: &ShardHold<'_>) -> Self {
         Self {
             incoming,
-            held: held.set_with_gate(),
+            held: held.set_with_script_lock(),
             left_ns: if client.batch.limited_since.is_some() { WIDE_NS_MAX } else { u64::MAX },
             slide: client.batch.slides.then(|| Slide::new(&client.node)),
             memory_max: client.session.live.config.max_memory_bytes as usize,

@@ -13,7 +13,7 @@ use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, ConnectionCommand, Lookup, TableError, check_arity};
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::shard::AllShards;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::verdict::{Verdict, is_dropped};
@@ -38,7 +38,7 @@ impl PrimarySession {
     }
 
     /// The configuration in force for this batch.
-    pub fn live(&self) -> &Live {
+    pub fn live(&self) -> &ActiveSettings {
         &self.client.session.live
     }
 

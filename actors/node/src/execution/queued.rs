@@ -7,8 +7,8 @@
 use super::batch::run_with;
 use super::eviction::room_after_wait;
 use crate::client::Client;
-use crate::client::state::Room;
-use simurgh_kernel::{blocking, core, random, rehearsal, time};
+use crate::client::state::MemoryHeadroom;
+use simurgh_kernel::{blocking, core, random, sim_hooks, time};
 use simurgh_protocol::command::{CommandFlags, Lookup};
 use simurgh_protocol::{planted, sometimes};
 use simurgh_store::shard::hold::{ShardHold, ShardJob};
@@ -23,7 +23,7 @@ thread_local! {
 
 /// Simulated cores share their thread-locals, so there the answer is drawn.
 fn has_allowance() -> bool {
-    if rehearsal::is_on() {
+    if sim_hooks::is_on() {
         return !random::entropy_u64().is_multiple_of(8);
     }
     blocking::is_serving_thread() && SPENT_NS.get() < ALLOWANCE_NS
@@ -62,14 +62,14 @@ fn run_here(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     if client.incoming.is_lent() {
         client.incoming.waits = client.incoming.waits.saturating_add(1);
     }
-    if client.batch.room == Room::None {
-        client.batch.room = room_after_wait(&client.node, client.incoming.waits);
+    if client.batch.headroom == MemoryHeadroom::None {
+        client.batch.headroom = room_after_wait(&client.node, client.incoming.waits);
     }
     let shared = client.shared.clone();
-    let shards = held.set_with_gate();
+    let shards = held.set_with_script_lock();
     let needed = client.incoming.peek().map_or(shards, |next| client.shards_wanted(next));
     if let Some(client) = run_with(client, held) {
-        client.node.crowd.note_hold(needed, shards, time::ticks_to_ns(began, time::ticks()));
+        client.node.wide_credit.note_hold(needed, shards, time::ticks_to_ns(began, time::ticks()));
         shared.inbox.give_back(client);
     }
     spend(time::ticks_to_ns(began, time::ticks()));

@@ -92,7 +92,7 @@ impl Client {
             return false;
         };
         let wanted = if self.session.queues(command) { next.placement.shards() } else { self.shards_wanted(&next) };
-        let wanted = wanted | self.batch.room.awaited_shards();
+        let wanted = wanted | self.batch.headroom.awaited_shards();
         if (!wanted.meets(busy) && !busy.covers(self.node.locks.all()))
             || self.pending.walking.is_some()
             || command.spec().flags.contains(CommandFlags::ALLOW_BUSY)

@@ -116,7 +116,7 @@ impl<'a> Residence<'a> {
         let Some(engine) = session.node.store.engine.as_ref().filter(|_| !session.live.config.engine_drops_keys) else {
             return &[];
         };
-        let hinders_writes = engine.hinders_writes(&session.live.config) || self.cache_crowded_by().is_some();
+        let hinders_writes = engine.hinders_writes(&session.live.config) || self.cache_filled_by().is_some();
         let mut may_run = |next: &Prepared, data: DataCommand| {
             let (command, args) = (Command::Data(data), incoming.args(next));
             if hinders_writes && data.spec().flags.contains(CommandFlags::WRITE) {
@@ -159,12 +159,12 @@ impl<'a> Residence<'a> {
     /// Whether the data exceeds `engine-max-size` and eviction does not help, or the disk is down to its reserve.
     pub(super) fn is_full(&self) -> bool {
         self.0.node.store.engine.as_ref().is_some_and(|engine| {
-            engine.refuses_growth(&self.0.live.config) || engine.is_disk_short() || self.cache_crowded_by().is_some()
+            engine.refuses_growth(&self.0.live.config) || engine.is_disk_short() || self.cache_filled_by().is_some()
         })
     }
 
-    fn cache_crowded_by(&self) -> Option<AlwaysResident> {
-        self.0.node.store.cache_crowded_by(self.0.live.config.max_memory_bytes as usize)
+    fn cache_filled_by(&self) -> Option<AlwaysResident> {
+        self.0.node.store.cache_filled_by(self.0.live.config.max_memory_bytes as usize)
     }
 
     /// Refuses a write that the disk cannot take. `grows` says whether it may add data.
@@ -173,7 +173,7 @@ impl<'a> Residence<'a> {
         if let Some(why) = engine.refusal(&self.0.live.config) {
             return Err(CommandError::Owned(format!("MISCONF Errors writing a checkpoint: {why}")));
         }
-        if let Some(most) = self.cache_crowded_by().filter(|_| grows) {
+        if let Some(most) = self.cache_filled_by().filter(|_| grows) {
             Err(CommandError::Text(if most == AlwaysResident::Indexes { INDEXES_FULL } else { LABELS_FULL }))
         } else if grows && self.is_full() {
             Err(CommandError::Text(if engine.is_disk_short() { DISK_SHORT } else { FULL }))

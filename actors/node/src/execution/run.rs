@@ -7,7 +7,7 @@
 use super::execute::Outcome;
 use crate::client::Client;
 use crate::node::Node;
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_storage::{Context, Shards, effort};
@@ -94,7 +94,7 @@ impl<'a, S: Source<'a>> Run<S> {
                 if MAKES_WAY && args.len() >= words_least && effort::runs_apart(command, cx, &args) {
                     return None;
                 }
-                rehearsal::take_time(|| effort::steps(command, cx, &args));
+                sim_hooks::take_time(|| effort::steps(command, cx, &args));
                 let succeeded = simurgh_storage::execute(command, cx, &args, Some(raw));
                 let ticks = time::ticks();
                 let nanos = time::ticks_to_ns(self.ticks, ticks);

@@ -9,9 +9,9 @@ use super::run::{Run, Source};
 use super::wide_hold::{WIDE_NS_MAX, may_hold_widely, shards_of};
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::{Room, Venue};
+use crate::client::state::{MemoryHeadroom, RunsOn};
 use crate::node::Node;
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 use simurgh_protocol::command::{Command, CommandTraits, DataCommand};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{Args, ShardSet, planted, sometimes};
@@ -35,8 +35,8 @@ pub(super) fn run_shared(client: &mut Client, node: &Node) -> bool {
 }
 
 fn may_share(client: &Client, node: &Node) -> bool {
-    client.batch.venue == Venue::Here
-        && client.batch.room == Room::Unknown
+    client.batch.runs_on == RunsOn::Core
+        && client.batch.headroom == MemoryHeadroom::Unknown
         && !client.reply.is_stopped()
         && client.session.transaction.is_none()
         && node.store.layout.tier.is_none()
@@ -61,11 +61,11 @@ fn run_reads(client: &mut Client, node: &Node) -> bool {
         let waiting = client.incoming.waiting();
         let count = waiting.len().min(requests_max);
         let wanted = shards_of(&waiting[..count]);
-        rehearsal::may_be_preempted();
+        sim_hooks::may_be_preempted();
         let Some(share) = node.locks.share(client.shared.core(), wanted) else { break };
         if waiting[0].placement.is_within(&share.set()) {
             has_waited = false;
-            if !rehearsal::without_stops(|| run_once(client, node, SharedShards(share), count)) {
+            if !sim_hooks::without_stops(|| run_once(client, node, SharedShards(share), count)) {
                 break;
             }
         } else if std::mem::replace(&mut has_waited, true) {

@@ -2,7 +2,7 @@
 
 use crate::client::incoming::Prepared;
 use crate::client::session::{ImportSession, Session};
-use crate::client::state::Room;
+use crate::client::state::MemoryHeadroom;
 use crate::execution::admit::Admission;
 use crate::execution::mixed_group::check_old_peers;
 use crate::execution::residence::Residence;
@@ -27,7 +27,7 @@ impl ImportSession {
         if routes.is_none_or(|routes| routes.running(self.number).is_none()) {
             return Err(CommandError::Text("ERR the migration has ended"));
         }
-        if admission.room == Room::None {
+        if admission.room == MemoryHeadroom::None {
             return Err(CommandError::Text("OOM the slots do not fit into maxmemory"));
         }
         Residence(admission.session).check_write(true)?;

@@ -15,7 +15,7 @@ use crate::client::incoming::{Incoming, LentIncoming, Prepared};
 use crate::client::wait::Attendant;
 use crate::readers::{ReadTurn, ReadWork};
 use simurgh_kernel::core::AbortOnUnwind;
-use simurgh_kernel::{blocking, rehearsal, time};
+use simurgh_kernel::{blocking, sim_hooks, time};
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::{Command, DataCommand, Lookup};
 use simurgh_storage::{Shards, ViewRead, effort};
@@ -110,7 +110,7 @@ async fn search_view(connection: &mut dyn Attendant, view: PendingView) -> Optio
         let _transient = client.node.store.memory.transient.add_copy();
         search = blocking::compute(move || search.run()).await;
     } else {
-        rehearsal::take_time(|| view.steps);
+        sim_hooks::take_time(|| view.steps);
         search = search.run();
     }
     outer_end.into_iter().for_each(|end| search.reply.give_up_at(end));

@@ -6,7 +6,7 @@
 use crate::client::Client;
 use crate::client::wait::Walking;
 use crate::execution::execute::Outcome;
-use crate::execution::wide_hold::is_crowded;
+use crate::execution::wide_hold::is_contended;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::knobs::Knob;
@@ -18,17 +18,17 @@ use simurgh_store::shard::hold::ShardHold;
 /// Keys that one step sees: a fraction of a millisecond.
 const STEP_KEYS: u64 = 4096;
 /// The bounds of the further steps in one hold.
-const CROWDED_NS_MAX: u64 = 1_000_000;
-const CROWDED_STEPS_MAX: usize = SHARDS_MAX;
+const CONTENDED_NS_MAX: u64 = 1_000_000;
+const CONTENDED_STEPS_MAX: usize = SHARDS_MAX;
 
-/// In a crowd, takes further steps in the same hold. A wait for each of hundreds of shards would take seconds.
+/// Under contention, takes further steps in the same hold. A wait for each of hundreds of shards would take seconds.
 #[cold]
 pub(super) fn walk_through_hold(client: &mut Client, held: &mut ShardHold<'_>) {
     let began = time::ticks();
-    for _ in 0..CROWDED_STEPS_MAX {
-        let Some(walking) = client.pending.walking.as_ref().filter(|_| is_crowded(client)) else { return };
+    for _ in 0..CONTENDED_STEPS_MAX {
+        let Some(walking) = client.pending.walking.as_ref().filter(|_| is_contended(client)) else { return };
         let has_next = held.has(walking.walk.shard(&client.node.store.layout));
-        if !has_next || time::ticks_to_ns(began, time::ticks()) > CROWDED_NS_MAX {
+        if !has_next || time::ticks_to_ns(began, time::ticks()) > CONTENDED_NS_MAX {
             return;
         }
         client.run_held(held);

@@ -9,12 +9,12 @@
 //! | whole | the client has not met another core lately | all shards of the batch |
 //! | sliding (`slide.rs`) | otherwise, for plain commands | one shard at a time; a few while there are records to commit |
 //! | widened | otherwise | the idle shards of the next few requests |
-//! | crowded | the batch has waited in the queue twice, among wide requests | all shards of the rest of the batch, after one more wait |
+//! | contended | the batch has waited in the queue twice, among wide requests | all shards of the rest of the batch, after one more wait |
 
 use crate::client::Client;
 use crate::client::incoming::Prepared;
 use crate::client::session::Session;
-use crate::client::state::{BatchState, Venue};
+use crate::client::state::{BatchState, RunsOn};
 use crate::execution::admit::Admission;
 use crate::execution::prefetch::prefetch_shard_by_shard;
 use crate::node::Node;
@@ -28,7 +28,7 @@ use simurgh_store::stream::log::Promise;
 /// Smaller batches take their shards request by request.
 const REQUESTS_LEAST: usize = 4;
 /// One wait may be chance.
-const CROWDED_WAITS: u8 = 2;
+const CONTENDED_WAITS: u8 = 2;
 /// A wide hold ends after the request that takes it beyond this time, because other cores may be waiting.
 pub(super) const WIDE_NS_MAX: u64 = 100_000;
 
@@ -40,17 +40,17 @@ pub(super) fn hold_width(node: &Node) -> usize {
 }
 
 #[inline]
-pub(super) fn is_crowded(client: &Client) -> bool {
-    client.incoming.waits >= CROWDED_WAITS
+pub(super) fn is_contended(client: &Client) -> bool {
+    client.incoming.waits >= CONTENDED_WAITS
 }
 
-/// The shards to ask for, given those that the next request needs. A batch in a crowd asks for all its shards, so that it does not
+/// The shards to ask for, given those that the next request needs. A contended batch asks for all its shards, so that it does not
 /// wait and change threads for each request.
 #[inline]
 pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardSet) -> ShardSet {
-    if !is_crowded(client)
-        || !node.crowd.allows_whole_batch()
-        || client.batch.venue != Venue::Here
+    if !is_contended(client)
+        || !node.wide_credit.allows_whole_batch()
+        || client.batch.runs_on != RunsOn::Core
         || node.scripting.running.is_busy()
     {
         return needed;
@@ -65,7 +65,7 @@ pub(super) fn shards_of(requests: &[Prepared]) -> ShardSet {
     for next in requests {
         match &next.placement {
             Placement::Key(key) => wanted.insert(key.shard()),
-            Placement::Shards(set) => wanted |= *set - ShardSet::GATE,
+            Placement::Shards(set) => wanted |= *set - ShardSet::SCRIPT_LOCK,
         }
     }
     wanted

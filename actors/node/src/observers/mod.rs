@@ -7,7 +7,7 @@ use crate::registry::Clients;
 use crate::registry::shared::ClientShared;
 use simurgh_protocol::command::Origin;
 use simurgh_storage::{Effects, KeyHasher};
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use std::sync::Arc;
 
 pub mod monitors;
@@ -61,7 +61,7 @@ impl Observers {
     /// Takes the changed keys and keyspace events out of `effects` and sends them. Only `execution/commit.rs` calls this.
     pub fn announce(
         &self,
-        live: &Live,
+        live: &ActiveSettings,
         effects: &mut Effects,
         author: &Author,
         for_prefixes: &mut Vec<Changed>,

@@ -6,7 +6,7 @@ use crate::registry::shared::ClientShared;
 use simurgh_kernel::time;
 use simurgh_protocol::config::{BytesOrPercent, Config, OutputLimit};
 use simurgh_protocol::sometimes;
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Output that may wait for a client that has never authenticated.
@@ -71,7 +71,7 @@ impl Clients {
         self.stats.evicted_clients.add(1);
     }
 
-    pub fn may_stay(&self, live: &Live, shared: &ClientShared) -> bool {
+    pub fn may_stay(&self, live: &ActiveSettings, shared: &ClientShared) -> bool {
         let (is_monitor, is_known) = (shared.is_monitor.load(Relaxed), shared.has_ever_authenticated.load(Relaxed));
         let limit = output_limit(&live.config, is_monitor, shared.subscriptions.any(), is_known);
         let waiting = shared.output.load(Relaxed) + shared.inbox.pushed() as u64;
@@ -109,7 +109,7 @@ impl Clients {
     }
 
     /// Called by the timer, because a soft limit can expire, or a limit be lowered, while a client is idle.
-    pub fn enforce_limits(&self, live: &Live) {
+    pub fn enforce_limits(&self, live: &ActiveSettings) {
         let max = clients_max(&live.config);
         if max > 0 && self.memory.load(Relaxed) > max {
             self.evict_clients(max);

@@ -1,7 +1,7 @@
 //! Changes of role. The machine in `simurgh_cluster::role` decides, and this file performs its actions.
 
 use simurgh_cluster::role::{RoleAction, RoleEvent};
-use simurgh_kernel::rehearsal::testify;
+use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_node::Node;
 use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
@@ -26,7 +26,7 @@ pub(super) fn change_role(node: &Node, _held: &AllShards<'_>, event: RoleEvent) 
         perform(node, action);
     }
     if was_primary && node.store.replication.is_replica() {
-        testify(|| Demoted);
+        report_fact(|| Demoted);
     }
     node.store.replication.role_actor.send_once(RoleMessage::RoleChanged);
     node.store.news.announce(Topic::State);

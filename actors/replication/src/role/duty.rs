@@ -3,13 +3,13 @@
 use super::change::{change_role, redirect_waits};
 use super::urgent_hold::hold_for_group;
 use crate::CORE;
-use crate::cut_back::load_member;
+use crate::rewind::load_member;
 use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, Members, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::ChildTask;
 use simurgh_kernel::core::abort_on_panic;
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_node::Node;
 use simurgh_protocol::planted;
 use simurgh_store::control::pause::WriteFence;
@@ -108,7 +108,7 @@ impl DutyKeeper {
         let is_synced = move |node: &Node| {
             let is_synced = node.store.log.synced() >= position && node.store.log.stage().is_as_promised();
             if is_synced {
-                rehearsal::testify(|| GroupFact::Promised { node: id, epoch });
+                sim_hooks::report_fact(|| GroupFact::Promised { node: id, epoch });
             }
             is_synced
         };
@@ -145,7 +145,7 @@ fn lead(
     let after = store.stream.head().place();
     let (start, first) = store.stream.begin_epoch(&store.log, group, epoch);
     let config = &node.configuration.current().config;
-    rehearsal::testify(|| GroupFact::EpochBegun { node: id, members: members.clone(), is_unanimous, start, after });
+    sim_hooks::report_fact(|| GroupFact::EpochBegun { node: id, members: members.clone(), is_unanimous, start, after });
     store
         .commitment
         .lead(start, Quorum::new(id, members, first.offset, first.file_position).unanimous_if(is_unanimous));

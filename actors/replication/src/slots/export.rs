@@ -4,7 +4,7 @@
 
 use super::changes::SlotChanges;
 use super::target_link::TargetLink;
-use super::{last_slot, review_waits, testify};
+use super::{last_slot, report_fact, review_waits};
 use simurgh_cluster::group::{MapChange, Migration, Order};
 use simurgh_cluster::migration::{ExportEvent, ExportMachine, ExportStep};
 use simurgh_kernel::sync::mpsc;
@@ -176,7 +176,7 @@ impl Export<'_> {
             last_slot::check_migrations(self.node, &mut held)?;
         }
         self.node.slots.set_fence(&held, self.number, is_raised);
-        testify(self.node);
+        report_fact(self.node);
         if !is_raised {
             review_waits(self.node);
             self.node.group.wake();

@@ -28,7 +28,7 @@ use crate::role::urgent_hold::hold_for_group;
 use simurgh_cluster::group::SlotAssignment;
 use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_kernel::actor::ChildTask;
-use simurgh_kernel::{core, rehearsal};
+use simurgh_kernel::{core, sim_hooks};
 use simurgh_node::Node;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_node::registry::push::Push;
@@ -87,7 +87,7 @@ impl SlotKeeper {
             is_running
         });
         if let Some(routes) = routes.filter(|_| is_primary) {
-            testify(node);
+            report_fact(node);
             let SlotAssignment { map, group, .. } = &routes.assignment;
             for (number, _) in map.running_migrations().filter(|(_, migration)| migration.from == *group) {
                 if matches!(self.exports.get(&number), Some(Some(_))) {
@@ -113,9 +113,9 @@ fn hidden_slots(SlotAssignment { map, group, .. }: &SlotAssignment) -> SlotSet {
     map.hidden_slots(*group)
 }
 
-fn testify(node: &Node) {
+fn report_fact(node: &Node) {
     if let Some((start, routes)) = node.store.commitment.led().zip(node.slots.routes()) {
-        rehearsal::testify(|| GroupFact::Serves {
+        sim_hooks::report_fact(|| GroupFact::Serves {
             epoch: start.epoch,
             group: start.group,
             slots: routes.served.clone(),

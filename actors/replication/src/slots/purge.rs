@@ -5,7 +5,7 @@
 use crate::CORE;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{MapChange, Order};
-use simurgh_kernel::rehearsal::testify;
+use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::rarely;
@@ -99,5 +99,5 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     // Until the epoch itself is committed, a member with a longer log can win an election and bring such keys back.
     let is_committed = || store.commitment.committed().is_some() && store.log.kept(Promise::Quorum) >= position;
     store.news.until(Topic::Log, || leads().is_none() || is_committed()).await;
-    leads().inspect(|()| testify(|| Purged { epoch, position }))
+    leads().inspect(|()| report_fact(|| Purged { epoch, position }))
 }

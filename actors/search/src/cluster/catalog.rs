@@ -132,7 +132,7 @@ async fn await_catalog(node: &Node, bytes: &[u8]) {
         }
     };
     let spread = async {
-        node.group.until(|| is_replaced() || node.store.indexes.roster().fingerprint() == wanted).await;
+        node.group.until(|| is_replaced() || node.store.indexes.index_set().fingerprint() == wanted).await;
         join(groups.filter(|group| primary_of(&view, *group).is_some()).map(await_group)).await
     };
     let _ = time::timeout(SPREAD, spread).await;
@@ -140,7 +140,7 @@ async fn await_catalog(node: &Node, bytes: &[u8]) {
 
 /// `FT._CATALOG`: the fingerprint of this node's catalog.
 pub fn fingerprint(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.bulk(client.node.store.indexes.roster().fingerprint().to_string().as_bytes());
+    client.reply.bulk(client.node.store.indexes.index_set().fingerprint().to_string().as_bytes());
     Ok(())
 }
 
@@ -171,7 +171,7 @@ pub(crate) async fn follow_map(node: Arc<Node>) {
 /// Makes the map's catalog that of this primary. Returns false if that has to wait.
 async fn follow(node: &Node) -> bool {
     let (Some((_, shared)), indexes) = (shared(&node.group), &node.store.indexes) else { return false };
-    let own = encode_catalog(&indexes.roster().catalog);
+    let own = encode_catalog(&indexes.index_set().catalog);
     if own == shared.bytes {
         return true;
     }
@@ -204,8 +204,8 @@ async fn follow(node: &Node) -> bool {
 pub(crate) async fn report_flushes(node: Arc<Node>) {
     let indexes = &node.store.indexes;
     loop {
-        let changed = indexes.next_roster_change();
-        // `await_catalog` waits for the map or the roster, whichever changes first.
+        let changed = indexes.next_index_set_change();
+        // `await_catalog` waits for the map or the index set, whichever changes first.
         node.group.wake();
         let Some(flushes) = indexes.backlog.unreported_flush() else {
             changed.await;

@@ -55,11 +55,11 @@ impl Coordinator {
         let (node, client, mut patience) = (&self.query.node, &self.query.client, Patience::default());
         let (began_ns, mut quota) = (time::monotonic_ns(), Quota::new(self.query.settings.query_bytes_max));
         loop {
-            let roster = node.store.indexes.roster();
-            let request = self.query.parse(&roster.catalog, quota.bytes())?;
+            let index_set = node.store.indexes.index_set();
+            let request = self.query.parse(&index_set.catalog, quota.bytes())?;
             let limit_ns = request.timeout_ms().map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000));
             let deadline_ns = began_ns.saturating_add(limit_ns).saturating_add(GRACE_NS);
-            let catalog = self.query.fingerprint(&roster);
+            let catalog = self.query.fingerprint(&index_set);
             let failure = match self.attempt(request, catalog, quota.bytes(), deadline_ns).await {
                 Ok(Some(found)) => return Ok(found),
                 Ok(None) => {

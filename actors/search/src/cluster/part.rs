@@ -60,11 +60,11 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
         if claim.slots.is_empty() {
             return Ok(Response::Served(Slots::default(), None));
         }
-        if query.fingerprint(&attempt.version().roster) != question.catalog {
+        if query.fingerprint(&attempt.version().index_set) != question.catalog {
             return Ok(Response::OtherCatalog);
         }
         let offered_bytes = question.task.1.query_bytes_max;
-        let request = query.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max.min(offered_bytes))?;
+        let request = query.begin(&attempt.version().index_set.catalog, pace, attempt.bytes_max.min(offered_bytes))?;
         let portion = if let Round::FindingPortion(_, portion) = &question.task.0 { Some(portion) } else { None };
         let request = request.with_portion(portion.cloned());
         if !request.reads_index() {
@@ -99,7 +99,7 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
     (outcome.unwrap_or_else(failed), position)
 }
 
-/// `FT._PART question word...`, from the coordinator on another node. Its reply passes this group's gate as any read does.
+/// `FT._PART question word...`, from the coordinator on another node. Its reply waits for this group's quorum as any read does.
 pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     if let Some(outcome) = DeferredRead::conclude(client) {
         return outcome;

@@ -88,7 +88,7 @@ fn lacks_room(node: &Node) -> bool {
     if max == 0 || (store.replication.is_replica() && live.config.replication.ignores_max_memory) {
         return false;
     }
-    if store.engine.is_some() { store.cache_crowded_by(max).is_some() } else { store.exceeds_memory(max) }
+    if store.engine.is_some() { store.cache_filled_by(max).is_some() } else { store.exceeds_memory(max) }
 }
 
 /// Evicts as the policy allows. Where that is not enough, the build of a new index or field waits for memory.

@@ -8,7 +8,7 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_search::{HintSaver, Index};
 use simurgh_store::control::shutdown::Shutdown;
-use simurgh_store::indexes::{IndexState, IndexWait, IndexerMessage, Member, Roster};
+use simurgh_store::indexes::{IndexSet, IndexState, IndexWait, IndexerMessage, Member};
 use simurgh_store::persistence::Store;
 use std::io;
 use std::sync::Arc;
@@ -45,8 +45,8 @@ fn path_of(member: &Member, field: &[u8]) -> String {
     format!("{FOLDER}/{}{:016x}{ENDING}", prefix_of(member), xxh3_64(field))
 }
 
-pub(super) fn with_graphs(roster: &Roster) -> impl Iterator<Item = &Member> {
-    roster.members.iter().filter(|member| member.definition.has_graph())
+pub(super) fn with_graphs(index_set: &IndexSet) -> impl Iterator<Item = &Member> {
+    index_set.members.iter().filter(|member| member.definition.has_graph())
 }
 
 async fn file_names(disk: &dyn Disk) -> Vec<String> {
@@ -127,14 +127,14 @@ async fn read(disk: &dyn Disk, path: &str, index_bytes: usize) -> io::Result<Vec
 
 /// Sleeps while no index has a graph.
 pub(super) async fn keep_saving(store: Arc<Store>) {
-    let (mut tidied, mut due_ns) = (None::<Arc<Roster>>, 0);
+    let (mut tidied, mut due_ns) = (None::<Arc<IndexSet>>, 0);
     loop {
-        let changed = store.indexes.next_roster_change();
-        let roster = store.indexes.roster();
-        if tidied.replace(roster.clone()).is_none_or(|earlier| !Arc::ptr_eq(&earlier, &roster)) {
-            discard_others(&store, &roster).await;
+        let changed = store.indexes.next_index_set_change();
+        let index_set = store.indexes.index_set();
+        if tidied.replace(index_set.clone()).is_none_or(|earlier| !Arc::ptr_eq(&earlier, &index_set)) {
+            discard_others(&store, &index_set).await;
         }
-        if with_graphs(&roster).next().is_none() {
+        if with_graphs(&index_set).next().is_none() {
             changed.await;
             continue;
         }
@@ -147,8 +147,8 @@ pub(super) async fn keep_saving(store: Arc<Store>) {
 }
 
 /// Deletes the hints of indexes that are gone, and what an interrupted save has left. A file that stays only takes space.
-async fn discard_others(store: &Store, roster: &Roster) {
-    let prefixes: Vec<String> = with_graphs(roster).map(prefix_of).collect();
+async fn discard_others(store: &Store, index_set: &IndexSet) {
+    let prefixes: Vec<String> = with_graphs(index_set).map(prefix_of).collect();
     for name in file_names(store.disk.as_ref()).await {
         if !prefixes.iter().any(|prefix| name.starts_with(prefix)) {
             let _ = store.disk.unlink(&format!("{FOLDER}/{name}")).await;
@@ -200,8 +200,8 @@ fn keeps_files(store: &Store) -> bool {
 
 /// Returns how long to rest.
 async fn save_all(store: &Store, occasion: Occasion) -> Duration {
-    let (roster, began_ns, mut rest) = (store.indexes.roster(), time::monotonic_ns(), Duration::ZERO);
-    for member in with_graphs(&roster).filter(|_| keeps_files(store) && !occasion.is_over(&store.shutdown)) {
+    let (index_set, began_ns, mut rest) = (store.indexes.index_set(), time::monotonic_ns(), Duration::ZERO);
+    for member in with_graphs(&index_set).filter(|_| keeps_files(store) && !occasion.is_over(&store.shutdown)) {
         let Some(state) = store.indexes.state_of(member).filter(|state| occasion.wants(state)) else { continue };
         match save(store, member, &state, occasion).await {
             Ok(()) => {

@@ -18,15 +18,15 @@ const TICK: Duration = Duration::from_secs(1);
 pub(crate) async fn run(node: Arc<Node>) {
     let indexes = &node.store.indexes;
     loop {
-        let changed = indexes.next_roster_change();
-        if indexes.roster().members.is_empty() && indexes.cursors.lock().count() == 0 {
+        let changed = indexes.next_index_set_change();
+        if indexes.index_set().members.is_empty() && indexes.cursors.lock().count() == 0 {
             changed.await;
         }
         time::sleep(TICK).await;
-        let roster = indexes.roster();
-        let ended = indexes.cursors.lock().take_ended(&roster);
+        let index_set = indexes.index_set();
+        let ended = indexes.cursors.lock().take_ended(&index_set);
         drop(ended);
-        for member in &roster.members {
+        for member in &index_set.members {
             if is_due(&node, member) {
                 drop_temporary(&node, member).await;
             }
@@ -64,7 +64,7 @@ async fn drop_temporary(node: &Arc<Node>, member: &Member) {
 }
 
 fn drop_here(store: &Store, member: &Member, all: &mut AllShards<'_>) -> Result<(), Failure> {
-    let change = store.indexes.roster().catalog.apply(&[b"FT.DROPINDEX", member.definition.name()])?;
+    let change = store.indexes.index_set().catalog.apply(&[b"FT.DROPINDEX", member.definition.name()])?;
     let index = applied_state_of(store, member)?.index;
     let mut removed = Ok(());
     all.send(ShardMessage::RemoveDocuments(&Doomed::of(&store.layout, &index, None), &mut removed));

@@ -13,7 +13,7 @@ use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::core::{self, Core};
 use simurgh_node::Node;
 use simurgh_protocol::rarely;
-use simurgh_store::indexes::{IndexerMessage, Roster};
+use simurgh_store::indexes::{IndexSet, IndexerMessage};
 use simurgh_store::persistence::Store;
 use simurgh_store::services;
 use std::sync::Arc;
@@ -26,8 +26,8 @@ const LOOK: Duration = Duration::from_millis(1);
 
 struct Indexer {
     node: Arc<Node>,
-    /// The roster at the last `Build`.
-    known: Arc<Roster>,
+    /// The index set at the last `Build`.
+    known: Arc<IndexSet>,
     timer: ChildTask,
 }
 
@@ -77,14 +77,14 @@ impl Indexer {
     /// Indexes that appear together share one walk over the keys.
     fn begin_builds(&mut self) {
         let store = &self.node.store;
-        let roster = store.indexes.roster();
-        let unbuilt: Arc<[_]> = roster.members.iter().filter(|member| member.life.claim_walk()).cloned().collect();
+        let index_set = store.indexes.index_set();
+        let unbuilt: Arc<[_]> = index_set.members.iter().filter(|member| member.life.claim_walk()).cloned().collect();
         if !unbuilt.is_empty() {
             core::spawn(store.supervisor.task(services::INDEX_BUILD, build::run(self.node.clone(), unbuilt)));
         }
-        for member in hints::with_graphs(&roster).filter(|member| self.known.place_of(member).is_none()) {
+        for member in hints::with_graphs(&index_set).filter(|member| self.known.place_of(member).is_none()) {
             core::spawn(store.supervisor.task(services::INDEX_BUILD, hints::adopt(store.clone(), member.clone())));
         }
-        self.known = roster;
+        self.known = index_set;
     }
 }

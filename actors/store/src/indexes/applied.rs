@@ -3,8 +3,8 @@
 //! An index is a persistent value. A version shares it, and a change copies only the parts that a version still has.
 
 use super::document::Document;
+use super::index_set::{IndexSet, Member, Start};
 use super::queue::{Event, QueuedEvent};
-use super::roster::{Member, Roster, Start};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::planted;
 use simurgh_search::{Index, Request, Settings};
@@ -123,8 +123,8 @@ impl Totals {
 /// All indexes between two commits.
 #[derive(Debug)]
 pub struct Version {
-    pub roster: Arc<Roster>,
-    /// One for each member of the roster.
+    pub index_set: Arc<IndexSet>,
+    /// One for each member of the index set.
     pub states: Vec<Arc<IndexState>>,
     /// It has the events up to this one.
     pub ticket: u64,
@@ -136,7 +136,7 @@ pub struct Version {
 
 #[derive(Default)]
 pub(super) struct Applied {
-    roster: Arc<Roster>,
+    index_set: Arc<IndexSet>,
     states: Vec<Arc<IndexState>>,
     pub ticket: u64,
     position: u64,
@@ -164,8 +164,8 @@ impl Applied {
 
     pub fn version(&self) -> Version {
         debug_assert_eq!(self.totals.bytes, self.states.iter().map(|state| state.index.bytes()).sum::<usize>());
-        let (roster, states) = (self.roster.clone(), self.states.clone());
-        Version { roster, states, ticket: self.ticket, position: self.position, at_ms: self.at_ms }
+        let (index_set, states) = (self.index_set.clone(), self.states.clone());
+        Version { index_set, states, ticket: self.ticket, position: self.position, at_ms: self.at_ms }
     }
 
     /// Goes on with the current event until it ends or `allowance` is used up. Returns the weight of what it has applied.
@@ -175,12 +175,12 @@ impl Applied {
             Event::Changed(documents) => self.apply_some(documents, None, allowance),
             Event::Walked(members, documents) => self.apply_some(documents, Some(members), allowance),
             Event::Built(members) => {
-                let places: Vec<usize> = members.iter().filter_map(|member| self.roster.place_of(member)).collect();
+                let places: Vec<usize> = members.iter().filter_map(|member| self.index_set.place_of(member)).collect();
                 places.into_iter().for_each(|place| Arc::make_mut(&mut self.states[place]).end_build());
                 (0, true)
             }
-            Event::Roster(roster) => {
-                self.follow(roster.clone());
+            Event::IndexSet(index_set) => {
+                self.follow(index_set.clone());
                 (0, true)
             }
             Event::Reader(reader) => {
@@ -205,13 +205,14 @@ impl Applied {
         only: Option<&[Member]>,
         allowance: &mut usize,
     ) -> (usize, bool) {
-        let (roster, mut applied) = (self.roster.clone(), 0);
+        let (index_set, mut applied) = (self.index_set.clone(), 0);
         let only: Option<Vec<usize>> =
-            only.map(|members| members.iter().filter_map(|it| roster.place_of(it)).collect());
+            only.map(|members| members.iter().filter_map(|it| index_set.place_of(it)).collect());
         while let Some(document) = documents.pop_if(|_| *allowance > 0) {
             let weight = document.weight();
             self.removals += u64::from(document.content.is_none());
-            for place in roster.covering(&document.key).filter(|at| only.as_ref().is_none_or(|only| only.contains(at)))
+            for place in
+                index_set.covering(&document.key).filter(|at| only.as_ref().is_none_or(|only| only.contains(at)))
             {
                 self.change(place, |state| state.apply(&document, only.is_some()));
             }
@@ -221,7 +222,7 @@ impl Applied {
     }
 
     pub fn place_of(&self, member: &Member) -> Option<usize> {
-        self.roster.place_of(member)
+        self.index_set.place_of(member)
     }
 
     pub fn state_of(&self, member: &Member) -> Option<Arc<IndexState>> {
@@ -239,13 +240,13 @@ impl Applied {
         result
     }
 
-    fn follow(&mut self, roster: Arc<Roster>) {
+    fn follow(&mut self, index_set: Arc<IndexSet>) {
         let mut old: Vec<_> = std::mem::take(&mut self.states).into_iter().map(Some).collect();
-        for member in &roster.members {
-            let kept = self.roster.place_of(member).and_then(|place| old[place].take());
+        for member in &index_set.members {
+            let kept = self.index_set.place_of(member).and_then(|place| old[place].take());
             let extended = || {
                 let Start::Altered { is_brief } = member.life.start else { return None };
-                let mut state = old[self.roster.place_by_name(member.definition.name())?].take()?;
+                let mut state = old[self.index_set.place_by_name(member.definition.name())?].take()?;
                 Arc::make_mut(&mut state).extend(member, is_brief);
                 Some(state)
             };
@@ -256,7 +257,7 @@ impl Applied {
         self.totals = Totals::default();
         self.states.iter().for_each(|state| self.totals.replace(Totals::default(), Totals::of(state)));
         self.unkept = (0..self.states.len()).filter(|place| self.states[*place].needs_upkeep()).collect();
-        self.roster = roster;
+        self.index_set = index_set;
     }
 
     pub fn needs_upkeep(&self) -> bool {

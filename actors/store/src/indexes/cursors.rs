@@ -1,6 +1,6 @@
 //! The cursors of FT.AGGREGATE. A cursor keeps rows and its request, but no version of its index.
 
-use super::roster::{Member, Roster};
+use super::index_set::{IndexSet, Member};
 use simurgh_kernel::{random, time};
 use simurgh_search::{Cursor, Settings};
 use std::collections::BTreeMap;
@@ -65,10 +65,11 @@ impl Cursors {
     }
 
     /// Removes the cursors that were idle for too long, or whose index was dropped.
-    pub fn take_ended(&mut self, roster: &Roster) -> Vec<OpenCursor> {
+    pub fn take_ended(&mut self, index_set: &IndexSet) -> Vec<OpenCursor> {
         let now_ns = time::monotonic_ns();
-        let ended =
-            self.open.extract_if(.., |_, (cursor, ends_ns)| *ends_ns <= now_ns || !roster.has_index_of(&cursor.index));
+        let ended = self
+            .open
+            .extract_if(.., |_, (cursor, ends_ns)| *ends_ns <= now_ns || !index_set.has_index_of(&cursor.index));
         ended.map(|(_, (cursor, _))| cursor).collect()
     }
 }

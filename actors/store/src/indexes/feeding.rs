@@ -4,8 +4,8 @@
 
 use super::backlog::IndexWait;
 use super::document::{Document, read_document};
+use super::index_set::{Member, Renewal};
 use super::queue::{Event, Queue};
-use super::roster::{Member, Renewal};
 use super::{IndexerMessage, Indexes, VersionOffer};
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::knobs::Knob;
@@ -27,7 +27,7 @@ struct Changes {
 }
 
 fn held_shards(shards: &dyn Shards) -> ShardSet {
-    shards.held() - ShardSet::GATE
+    shards.held() - ShardSet::SCRIPT_LOCK
 }
 
 /// A database with at most so many keys is indexed in a moment.
@@ -53,13 +53,13 @@ impl Indexes {
     /// Drops the indexes, or lets them be built anew. All shards are held. Returns what the client should wait for.
     pub fn follow_upheaval(&self, upheaval: Upheaval, shards: &mut dyn Shards) -> Option<IndexWait> {
         let is_flush = self.is_fed().then_some(upheaval)? == Upheaval::Flushed;
-        let catalog = self.roster().catalog.clone();
+        let catalog = self.index_set().catalog.clone();
         let catalog = if is_flush { self.after_flush(&catalog) } else { catalog };
-        self.replace_roster(&mut self.queue.lock(), catalog, Renewal::All, false);
+        self.replace_index_set(&mut self.queue.lock(), catalog, Renewal::All, false);
         self.cover(shards);
         (is_flush && self.outlast_flush).then(|| {
             let number = self.backlog.flushes.fetch_add(1, Relaxed) + 1;
-            self.roster_changed.notify_waiters();
+            self.index_set_changed.notify_waiters();
             IndexWait::Flush(number)
         })
     }
@@ -84,11 +84,11 @@ impl Indexes {
         planted!(NoFeedWithoutLog if position == 0, changes.documents.clear());
         let mut queue = self.queue.lock();
         for key in &changes.unreadable {
-            let catalog = queue.roster.catalog.clone();
-            self.replace_roster(&mut queue, catalog, Renewal::Covering(key), false);
+            let catalog = queue.index_set.catalog.clone();
+            self.replace_index_set(&mut queue, catalog, Renewal::Covering(key), false);
         }
         let ticket = self.push(&mut queue, Event::Changed(changes.documents), position, is_whole);
-        self.is_fed.store(!is_whole || !queue.roster.catalog.is_empty(), Release);
+        self.is_fed.store(!is_whole || !queue.index_set.catalog.is_empty(), Release);
         drop(queue);
         for (index, hash) in changes.places {
             shards.shard(index).feed_mut().into_iter().for_each(|feed| feed.stamp(hash, ticket));
@@ -97,9 +97,9 @@ impl Indexes {
     }
 
     fn copy_changes(&self, shard: &mut Shard, changes: &mut Changes) {
-        let (roster, notes) = (self.roster(), shard.feed_mut().map(|feed| feed.take_notes()).unwrap_or_default());
+        let (index_set, notes) = (self.index_set(), shard.feed_mut().map(|feed| feed.take_notes()).unwrap_or_default());
         for (bytes, noted) in notes {
-            let (key, reader) = (Key { bytes: &bytes, hash: noted.hash }, roster.reader_of(&bytes));
+            let (key, reader) = (Key { bytes: &bytes, hash: noted.hash }, index_set.reader_of(&bytes));
             match read_document(shard.database_mut(INDEXED_DATABASE), &key, &reader.fields) {
                 Ok(document) if document.content.is_none() && !noted.may_be_indexed => continue,
                 Ok(document) => {
@@ -115,41 +115,41 @@ impl Indexes {
         }
     }
 
-    fn replace_roster(&self, queue: &mut Queue, catalog: Catalog, renewal: Renewal<'_>, is_whole: bool) {
-        queue.roster = Arc::new(queue.roster.succeed(catalog, renewal));
-        self.is_fed.store(!is_whole || !queue.roster.catalog.is_empty(), Release);
-        self.push(queue, Event::Roster(queue.roster.clone()), 0, is_whole);
+    fn replace_index_set(&self, queue: &mut Queue, catalog: Catalog, renewal: Renewal<'_>, is_whole: bool) {
+        queue.index_set = Arc::new(queue.index_set.succeed(catalog, renewal));
+        self.is_fed.store(!is_whole || !queue.index_set.catalog.is_empty(), Release);
+        self.push(queue, Event::IndexSet(queue.index_set.clone()), 0, is_whole);
         self.indexer.send_once(IndexerMessage::Build);
-        self.roster_changed.notify_waiters();
+        self.index_set_changed.notify_waiters();
     }
 
     /// Puts another catalog in force. All shards are held, and [`Indexes::catch_up`] has seen their changes.
     pub fn change_catalog(&self, catalog: Catalog, shards: &mut dyn Shards) {
         let is_brief = keys_to_walk(shards) <= Knob::DocumentBatch.or(BRIEF_BUILD_KEYS_MAX);
-        self.replace_roster(&mut self.queue.lock(), catalog, Renewal::Changed(is_brief), false);
+        self.replace_index_set(&mut self.queue.lock(), catalog, Renewal::Changed(is_brief), false);
         self.cover(shards);
     }
 
     /// Takes the catalog of loaded data, and lets all indexes be built anew. All shards are held, or no client sees them yet.
     pub fn install(&self, catalog: Catalog) {
-        planted!(OldIndexKept if !self.roster().members.is_empty(), return);
+        planted!(OldIndexKept if !self.index_set().members.is_empty(), return);
         let mut queue = self.queue.lock();
-        if !(catalog.is_empty() && queue.roster.catalog.is_empty()) {
-            self.replace_roster(&mut queue, catalog, Renewal::All, true);
+        if !(catalog.is_empty() && queue.index_set.catalog.is_empty()) {
+            self.replace_index_set(&mut queue, catalog, Renewal::All, true);
         }
     }
 
     /// All keys were replaced, so all indexes are built anew. All shards are held. The build begins their feeds again.
     pub(crate) fn rebuild(&self, shards: &mut dyn Shards) {
         planted!(OldIndexKept, return self.cover(shards));
-        self.install(self.roster().catalog.clone());
+        self.install(self.index_set().catalog.clone());
         held_shards(shards).iter().for_each(|index| shards.shard(index).set_coverage(None));
     }
 
-    /// Makes the shards note the keys that the newest roster covers. All shards are held.
+    /// Makes the shards note the keys that the newest index set covers. All shards are held.
     pub fn cover(&self, shards: &mut dyn Shards) {
-        let roster = self.roster();
-        let coverage = (!roster.members.is_empty()).then_some(roster as Arc<dyn Coverage>);
+        let index_set = self.index_set();
+        let coverage = (!index_set.members.is_empty()).then_some(index_set as Arc<dyn Coverage>);
         held_shards(shards).iter().for_each(|index| shards.shard(index).set_coverage(coverage.clone()));
     }
 

@@ -3,12 +3,12 @@
 //! ```text
 //! commit ──copies of changed keys──┐                             ┌─> a query: a cheap clone, with no lock
 //! walk of a build ─────────────────┼─> queue ─> applied indexes ─┤
-//! FT.CREATE, a flush ──new roster──┘                             └─> clean-up, linking of vectors
+//! FT.CREATE, a flush ──new index set──┘                             └─> clean-up, linking of vectors
 //! ```
 //!
 //! | file | subject |
 //! | --- | --- |
-//! | `roster` | the indexes that exist, and the keys that each covers |
+//! | `index_set` | the indexes that exist, and the keys that each covers |
 //! | `document` | the copy of a key that leaves its shard |
 //! | `feeding` | what happens with shards held: commits, changes of the catalog |
 //! | `queue` | the events that are not applied yet |
@@ -26,9 +26,9 @@ mod backlog;
 mod cursors;
 mod document;
 mod feeding;
+mod index_set;
 pub mod keeper;
 mod queue;
-mod roster;
 mod size;
 mod stored;
 
@@ -37,7 +37,7 @@ pub use backlog::{Backlog, IndexWait};
 pub use cursors::{CURSORS_PER_INDEX, Cursors, OpenCursor};
 pub use document::{Document, WantedFields, content_of, is_whole, read_document};
 pub use feeding::{BRIEF_BUILD_KEYS_MAX, keys_to_walk};
-pub use roster::{Life, Member, Roster, Start};
+pub use index_set::{IndexSet, Life, Member, Start};
 pub(crate) use stored::replay;
 pub use stored::{decode_catalog, encode_catalog, fingerprint_of, load_module_data};
 
@@ -83,7 +83,7 @@ pub struct Indexes {
     pub indexer: Mailbox<IndexerMessage>,
     /// The indexer waits for a message. Otherwise it looks again in a moment, which spares each commit a wake-up.
     is_idle: AtomicBool,
-    roster_changed: Notify,
+    index_set_changed: Notify,
     pub cursors: Lock<Cursors>,
     /// For each core, the right to run a slice of a long query.
     pub turns: Box<[Mutex<()>]>,
@@ -121,14 +121,14 @@ impl Indexes {
         self.is_fed.load(Acquire)
     }
 
-    /// The newest roster, which may not be applied yet.
-    pub fn roster(&self) -> Arc<Roster> {
-        self.queue.lock().roster.clone()
+    /// The newest index set, which may not be applied yet.
+    pub fn index_set(&self) -> Arc<IndexSet> {
+        self.queue.lock().index_set.clone()
     }
 
     /// Ready once an index needs a build or a flush has happened, counted from this call.
-    pub fn next_roster_change(&self) -> impl Future<Output = ()> {
-        self.roster_changed.notified()
+    pub fn next_index_set_change(&self) -> impl Future<Output = ()> {
+        self.index_set_changed.notified()
     }
 
     /// Makes commits wake the indexer from now on. Returns false if work has come meanwhile.
@@ -159,7 +159,7 @@ impl Indexes {
             return VersionOffer::Now(version.clone());
         }
         let weight = Knob::IndexStep.or(STEP_WEIGHT);
-        let is_short = self.backlog.queued_bytes() <= weight && !self.roster().has_recursive_paths;
+        let is_short = self.backlog.queued_bytes() <= weight && !self.index_set().has_recursive_paths;
         if let Some(mut applied) = self.applied.try_lock().filter(|_| is_short) {
             self.apply(&mut applied, weight, memory);
             if applied.is_whole() && applied.ticket >= ticket {

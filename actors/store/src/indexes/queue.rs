@@ -4,7 +4,7 @@
 
 use super::applied::Version;
 use super::document::Document;
-use super::roster::{Member, Roster};
+use super::index_set::{IndexSet, Member};
 use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::time;
 use std::collections::VecDeque;
@@ -17,7 +17,7 @@ pub(super) enum Event {
     Walked(Arc<[Member]>, Vec<Document>),
     /// That build has passed all keys.
     Built(Arc<[Member]>),
-    Roster(Arc<Roster>),
+    IndexSet(Arc<IndexSet>),
     /// A query wants the version at exactly this place.
     Reader(Option<oneshot::Sender<Arc<Version>>>),
 }
@@ -26,7 +26,7 @@ impl Event {
     fn documents(&self) -> &[Document] {
         match self {
             Self::Changed(documents) | Self::Walked(_, documents) => documents,
-            Self::Built(_) | Self::Roster(_) | Self::Reader(_) => &[],
+            Self::Built(_) | Self::IndexSet(_) | Self::Reader(_) => &[],
         }
     }
 
@@ -57,8 +57,8 @@ pub(super) struct Queue {
     pub last_ticket: u64,
     /// The last event is not whole, so the commit of its hold must add one that is.
     pub is_open: bool,
-    /// The roster behind the last event.
-    pub roster: Arc<Roster>,
+    /// The index set behind the last event.
+    pub index_set: Arc<IndexSet>,
     /// The queries that wait for a version, each with the least ticket that it takes.
     pub readers: Vec<(u64, oneshot::Sender<Arc<Version>>)>,
 }

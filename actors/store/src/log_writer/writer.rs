@@ -6,7 +6,7 @@
 //! A seal is written before its group is synced, so only a later seal can record that sync. After 50 ms without a write, and at a
 //! stop, an empty seal records that everything is synced. Recovery can then tell damage in the last group from a torn write.
 //!
-//! With `appendfsync always`, groups go into preallocated room (`storage::aof::room`), which is cut off when the file ends.
+//! With `appendfsync always`, groups go into preallocated room (`storage::aof::preallocation`), which is cut off when the file ends.
 //!
 //! | module | subject |
 //! | --- | --- |
@@ -25,10 +25,10 @@ use crate::persistence::Store;
 use crate::stream::log::{AofStage, FsyncMode, LogCut, LogMessage, RecordGroup};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::disk::{Done, Failure, LogFile, Sync};
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::{planted, rarely};
 use simurgh_storage::aof::mark::ends_with_mark;
-use simurgh_storage::aof::room;
+use simurgh_storage::aof::preallocation;
 use simurgh_storage::aof::seal::Sealer;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -66,7 +66,7 @@ pub(super) struct AofWriter {
 
 /// Appends bytes, followed by preallocated room if needed. Also returns the size of that room.
 async fn append(file: &mut LogFile, mut bytes: Vec<u8>, sync: Sync, wants_room: bool) -> (Done, usize) {
-    let room = room::lay_out(&mut bytes, file.length(), file.extent(), wants_room);
+    let room = preallocation::lay_out(&mut bytes, file.length(), file.extent(), wants_room);
     (file.append_with_room(bytes, room, sync).await, room)
 }
 
@@ -198,12 +198,12 @@ impl AofWriter {
             return self.store.log.announce_attempt(self.sealer.position());
         }
         debug_assert!(self.synced <= self.sealer.position(), "only what is written can be synced");
-        if rehearsal::is_on()
+        if sim_hooks::is_on()
             && self.file.is_some()
             && self.store.log.stage() == AofStage::On
             && self.synced > self.store.log.synced()
         {
-            rehearsal::testify(|| DiskFact::LogSynced(self.synced));
+            sim_hooks::report_fact(|| DiskFact::LogSynced(self.synced));
         }
         self.store.log.note_synced(self.synced);
         self.store.log.announce(self.sealer.position(), self.core);

@@ -13,18 +13,18 @@
 //! * The buffers of the log and of replication, large replies on their way (`large_replies.rs`), the fixed part of each Lua state, and
 //!   the latency histograms are *exempt*: their sizes are subtracted.
 //! * While background work holds *transient* memory (`transient.rs`), `rest` cannot rise above its last value without any.
-//! * While a long command runs, or the messages of an eviction are on their way (`grace.rs`), `rest` cannot rise.
+//! * While a long command runs, or the messages of an eviction are on their way (`delivery_window.rs`), `rest` cannot rise.
 //!
 //! The simulator has no allocator. There `rest` is the estimate of transient memory, so the same seed evicts the same keys.
 
-use crate::memory::grace::Grace;
+use crate::memory::delivery_window::DeliveryWindow;
 use crate::memory::large_replies::LargeReplies;
 use crate::memory::reading::MemoryReading;
 use crate::memory::recent_ranks::RecentRanks;
 use crate::memory::transient::{TransientMemory, TransientUsage};
 use crate::stats::allocator::Allocator;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_storage::Shard;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 
@@ -103,7 +103,7 @@ pub struct Gauge {
     /// `rest` at the last reading without transient memory.
     ceiling: AtomicI64,
     pub transient: TransientMemory,
-    pub grace: Grace,
+    pub delivery: DeliveryWindow,
     pub large_replies: LargeReplies,
     evicted_keys: AtomicU64,
     unused_bytes_max: AtomicUsize,
@@ -177,7 +177,7 @@ impl Gauge {
     #[inline]
     fn publish_beyond(&self, shard: &Shard, step: usize) -> usize {
         // The tables of one empty database exceed the small limits of the simulator.
-        let bytes = if rehearsal::is_on() { shard.content_bytes() } else { shard.bytes() };
+        let bytes = if sim_hooks::is_on() { shard.content_bytes() } else { shard.bytes() };
         let stock = Stock::of(shard) as u8;
         if self.stocks[shard.index()].load(Ordering::Relaxed) != stock {
             self.stocks[shard.index()].store(stock, Ordering::Relaxed);
@@ -285,7 +285,7 @@ impl Gauge {
         self.is_primed.store(false, Ordering::Relaxed);
         self.stocks.iter().for_each(|stock| stock.store(Stock::Unknown as u8, Ordering::Relaxed));
         self.ceiling.store(NO_CEILING, Ordering::Relaxed);
-        self.grace.end();
+        self.delivery.end();
     }
 
     /// The allocator's name, for INFO.
@@ -325,8 +325,8 @@ impl Gauge {
             }
             None => after.transient.bytes as i64,
         };
-        let has_grace = self.grace.covers(now) || (self.has_ceiling() && has_long_hold());
-        let measured = if has_grace { measured.min(self.rest.load(Ordering::Relaxed)) } else { measured };
+        let is_rest_capped = self.delivery.covers(now) || (self.has_ceiling() && has_long_hold());
+        let measured = if is_rest_capped { measured.min(self.rest.load(Ordering::Relaxed)) } else { measured };
         let is_held = before.transient.is_held || after.transient.is_held;
         self.rest
             .store(self.limit_rest(measured, TransientUsage { is_held, ..after.transient }, max), Ordering::Relaxed);

@@ -1,7 +1,7 @@
 //! The memory of a node: how much is in use, and what counts against `maxmemory`.
 
+pub mod delivery_window;
 pub mod gauge;
-pub mod grace;
 pub mod large_replies;
 pub mod reading;
 pub mod reaper;

@@ -9,7 +9,7 @@ use crate::stream::log::{AofLog, AofStage};
 use simurgh_cluster::replication::{IncrementIndex, IncrementPlace};
 use simurgh_kernel::disk::{Disk, LogFile};
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::rehearsal::testify;
+use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_protocol::config::Config;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use std::io;
@@ -177,8 +177,8 @@ pub(crate) async fn install_manifest_in_steps(
         return ManifestInstalled::Unknown(failed(error));
     }
     after_sync();
-    testify(|| DiskFact::Replaced(path.clone()));
-    testify(|| DiskFact::ManifestInstalled { folder: place.folder.clone(), manifest: manifest.clone().into() });
+    report_fact(|| DiskFact::Replaced(path.clone()));
+    report_fact(|| DiskFact::ManifestInstalled { folder: place.folder.clone(), manifest: manifest.clone().into() });
     ManifestInstalled::Yes
 }
 

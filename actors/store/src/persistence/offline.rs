@@ -9,7 +9,7 @@ pub use copy::{CopyError, FinishedCopy, copy_log, date_of};
 pub use export::{Exported, OnDamage, export_engine};
 
 use crate::persistence::loading::{Loader, disk_error};
-use crate::persistence::recovery::Strays;
+use crate::persistence::recovery::UnlistedFiles;
 use crate::persistence::{AofLocation, Store};
 use crate::verdict::Verdict;
 use simurgh_kernel::core;
@@ -80,7 +80,7 @@ pub async fn check_folder(
     shown: String,
 ) -> Result<(), RecoveryError> {
     let place = AofLocation { folder: ".".to_owned(), prefix: prefix.to_owned() };
-    Strays::find(disk, &place, manifest).await?.check(manifest, shown)
+    UnlistedFiles::find(disk, &place, manifest).await?.check(manifest, shown)
 }
 
 /// A store that no node serves.

@@ -12,13 +12,13 @@
 mod adopt;
 mod resume;
 mod rival;
-mod strays;
+mod unlisted;
 mod unused;
 
 pub use crate::persistence::loading::RecoveryError;
 pub(crate) use crate::persistence::loading::{disk_error, length_of};
 pub use rival::check_choice;
-pub(crate) use strays::Strays;
+pub(crate) use unlisted::UnlistedFiles;
 
 use super::manifest_file::{ManifestInstalled, announce_manifest, install_manifest};
 use crate::news::Topic;
@@ -84,9 +84,9 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
     let (live, disk, place) = (store.configuration.current(), store.disk.as_ref(), AofLocation::of(store));
     let snapshot = &live.config.names.db_file_name;
     let mut manifest = read_manifest(disk, &place).await?;
-    let strays = Strays::find(disk, &place, &manifest).await?;
+    let unlisted = UnlistedFiles::find(disk, &place, &manifest).await?;
     let folder = format!("{}/{}", String::from_utf8_lossy(&live.config.names.dir).trim_end_matches('/'), place.folder);
-    strays.check(&manifest, folder)?;
+    unlisted.check(&manifest, folder)?;
     let is_member = store.loading.is_member.load(Ordering::Relaxed);
     // A member's data is that of its group.
     if !is_member {
@@ -109,7 +109,7 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
     definitions.install();
 
     disk.create_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
-    strays.set_aside(disk, &place).await?;
+    unlisted.set_aside(disk, &place).await?;
     if let (Some(end), Some(last)) = (&mut end, manifest.data_files().last()) {
         cut(disk, &path_of(&last.name), end).await?;
         appended.write_marks(disk, &path_of(&last.name), end).await?;

@@ -1,7 +1,7 @@
 //! The Lua engines of each core: made at their first use, kept between runs, and tidied by the timer.
 
 use super::Scripting;
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 use simurgh_protocol::CommandError;
 use simurgh_scripting::{LuaEngine, ScriptEngine};
 use std::cell::RefCell;
@@ -65,7 +65,7 @@ pub struct EngineMemory {
 impl EngineMemory {
     /// The part that does not count against `maxmemory`.
     pub fn fixed_bytes(&self) -> usize {
-        if rehearsal::is_on() { 0 } else { self.fixed.load(Relaxed) as usize }
+        if sim_hooks::is_on() { 0 } else { self.fixed.load(Relaxed) as usize }
     }
 
     /// Whether any core has an engine.
@@ -174,13 +174,13 @@ fn engine(scripting: &Scripting, which: Engines) -> Result<Owned, CommandError> 
         Engines::Functions | Engines::Plugins => LuaEngine::for_functions(),
     };
     let slice =
-        if which == Engines::Plugins { Some(PLUGIN_SLICE) } else { rehearsal::is_on().then_some(rehearsal::SLICE) };
+        if which == Engines::Plugins { Some(PLUGIN_SLICE) } else { sim_hooks::is_on().then_some(sim_hooks::SLICE) };
     let engine = match slice {
         Some(slice) => engine.and_then(|engine| engine.with_slice(slice)),
         None => engine,
     };
     let engine = engine.map_err(|why| CommandError::Owned(format!("ERR no script engine: {why}")))?;
-    if rehearsal::is_on() {
+    if sim_hooks::is_on() {
         engine.fix_slices();
     }
     let (engine, seed, memory) = (Box::new(engine), scripting.seed, scripting.engines.clone());

@@ -20,7 +20,7 @@ use crate::scripting::engines::EngineMemory;
 use crate::scripting::functions::NodeLibraries;
 use crate::scripting::running::LongScripts;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 use simurgh_protocol::command::Command;
 use simurgh_scripting::LogLevel;
 use std::sync::Arc;
@@ -88,7 +88,7 @@ impl Scripting {
     pub fn figures(&self) -> Figures {
         let libraries = self.libraries();
         // The size of Lua's heap depends on addresses, which differ between two runs of a simulated timeline.
-        let heap_bytes = |bytes: &AtomicU64| if rehearsal::is_on() { 0 } else { bytes.load(Relaxed) };
+        let heap_bytes = |bytes: &AtomicU64| if sim_hooks::is_on() { 0 } else { bytes.load(Relaxed) };
         Figures {
             script_engine: heap_bytes(&self.engines.of_scripts),
             function_engine: heap_bytes(&self.engines.of_functions),

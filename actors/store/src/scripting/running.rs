@@ -54,7 +54,7 @@ pub struct LongScript {
     /// For how long it has waited while others ran.
     pub excused_ns: AtomicU64,
     pub slow_after_ns: u64,
-    /// The shards that it holds, and the gate.
+    /// The shards that it holds, and the script lock.
     pub held: Lock<ShardSet>,
     pub fate: OnceLock<ScriptFate>,
     pub is_killed: AtomicBool,

@@ -125,7 +125,7 @@ impl LastVisits {
     }
 
     pub fn withdraw(&self, shards: ShardSet) {
-        (shards - ShardSet::GATE).iter().for_each(|index| self.of(index).published = None);
+        (shards - ShardSet::SCRIPT_LOCK).iter().for_each(|index| self.of(index).published = None);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::context::ShardContext;
 use super::eviction::{eviction_terms, evicts_alike, is_eviction_off, note_turnover};
-use crate::configuration::Live;
+use crate::configuration::ActiveSettings;
 use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::{EncodedChange, Fetch, Fetched, LoadError, NamedKey, Need, SampledKey, ValuePin};
@@ -127,7 +127,7 @@ pub(super) fn collect_changes(shard: &mut Shard, lists: &mut Vec<Vec<EncodedChan
 }
 
 /// False once CONFIG SET has changed the limit, the policy or `import-mode` of `live`, and during a pause or a stop.
-pub fn may_evict_cold(cx: &ShardContext, live: &Live) -> bool {
+pub fn may_evict_cold(cx: &ShardContext, live: &ActiveSettings) -> bool {
     evicts_alike(&cx.configuration.current().config, &live.config)
         && !cx.shutdown.is_asked()
         && !is_eviction_off(cx, live)
@@ -135,7 +135,7 @@ pub fn may_evict_cold(cx: &ShardContext, live: &Live) -> bool {
 
 /// The eviction of the most deserving keys in one sample of a space.
 pub struct ColdEviction<'a> {
-    live: &'a Live,
+    live: &'a ActiveSettings,
     terms: Eviction<'a>,
     space: u64,
     sample: &'a [SampledKey],
@@ -147,7 +147,7 @@ pub struct ColdEviction<'a> {
 }
 
 impl<'a> ColdEviction<'a> {
-    pub fn new(cx: &'a ShardContext, live: &'a Live, space: u64, sample: &'a [SampledKey]) -> Self {
+    pub fn new(cx: &'a ShardContext, live: &'a ActiveSettings, space: u64, sample: &'a [SampledKey]) -> Self {
         let (mut terms, _) = eviction_terms(cx, live, live.config.max_memory_policy);
         // These samples come from the index of expiries, so each of their keys is among the best.
         if terms.policy == MaxMemoryPolicy::VolatileTtl {

@@ -1,7 +1,7 @@
 //! The parts of a node that the handlers of a shard use.
 
 use super::census::LastVisits;
-use crate::configuration::{Configuration, Live};
+use crate::configuration::{ActiveSettings, Configuration};
 use crate::control::debug::DebugSwitches;
 use crate::control::idleness::Idleness;
 use crate::control::pause::Pause;
@@ -20,7 +20,7 @@ pub trait Committer: Send + Sync {
     fn prepare(&self, effects: &mut Effects);
 
     /// Commits a change of the held shard `index`.
-    fn commit_change(&self, live: &Live, effects: &mut Effects, shards: &mut dyn Shards, index: usize);
+    fn commit_change(&self, live: &ActiveSettings, effects: &mut Effects, shards: &mut dyn Shards, index: usize);
 
     /// Whether a client tracks keys, or listens to keyspace events.
     fn has_listeners(&self) -> bool;
@@ -58,7 +58,7 @@ impl ShardContext {
     /// Makes and commits a change of shard `index` that no client has asked for.
     pub(super) fn change<R>(
         &self,
-        live: &Live,
+        live: &ActiveSettings,
         shards: &mut dyn Shards,
         index: usize,
         change: impl FnOnce(&mut Shard, &mut Effects) -> R,

@@ -4,7 +4,7 @@
 
 use super::context::ShardContext;
 use super::{Progress, ShardMailbox, ShardMessage};
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_storage::Shard;
 use simurgh_storage::defrag::DefragCursor;
@@ -17,7 +17,7 @@ use std::time::Duration;
 const FRUITLESS_REST: Duration = Duration::from_secs(10);
 const FRUITLESS_SHARE: u64 = 100;
 /// The simulator's clock stands still during a hold, so there each step counts as this long.
-const STEP_NS: u64 = if rehearsal::is_on() { 50_000 } else { 0 };
+const STEP_NS: u64 = if sim_hooks::is_on() { 50_000 } else { 0 };
 
 /// The share of a processor in percent for so much waste, if that is worth any.
 fn effort_for(settings: &ConfigValues, used_bytes: u64, wasted_bytes: u64) -> Option<u64> {

@@ -1,7 +1,7 @@
 //! What one shard does to make room: it evicts keys, or with a storage engine drops clean entries.
 
 use super::context::ShardContext;
-use crate::configuration::Live;
+use crate::configuration::ActiveSettings;
 use crate::memory::gauge::Stock;
 use crate::memory::recent_ranks::VISITS;
 use simurgh_kernel::time;
@@ -28,7 +28,7 @@ const DISCARDED_SHARE: u64 = 4;
 const STEPS_PER_HOLD: usize = 4;
 
 /// A pause or a new role begins with all shards shards, so this is final only while a shard is held.
-pub fn is_eviction_off(cx: &ShardContext, live: &Live) -> bool {
+pub fn is_eviction_off(cx: &ShardContext, live: &ActiveSettings) -> bool {
     cx.pause.is_active() || (cx.replication.is_replica() && live.config.replication.ignores_max_memory)
 }
 
@@ -49,7 +49,11 @@ pub fn target_bytes(max: usize) -> usize {
 }
 
 /// The terms of one pass that evicts or drops keys, and a generator of its own.
-pub(super) fn eviction_terms<'a>(cx: &'a ShardContext, live: &Live, policy: MaxMemoryPolicy) -> (Eviction<'a>, Random) {
+pub(super) fn eviction_terms<'a>(
+    cx: &'a ShardContext,
+    live: &ActiveSettings,
+    policy: MaxMemoryPolicy,
+) -> (Eviction<'a>, Random) {
     let terms = Eviction {
         policy,
         samples: live.config.max_memory_samples as usize,
@@ -64,7 +68,7 @@ pub(super) fn eviction_terms<'a>(cx: &'a ShardContext, live: &Live, policy: MaxM
 }
 
 /// Advances the clock of the `*-density` policies, after `bytes` have left a cache of `capacity`.
-pub(super) fn note_turnover(cx: &ShardContext, live: &Live, bytes: u64, capacity: u64) {
+pub(super) fn note_turnover(cx: &ShardContext, live: &ActiveSettings, bytes: u64, capacity: u64) {
     if live.config.max_memory_policy.is_density() {
         cx.layout.turnover.note_eviction(bytes, capacity);
     }
@@ -113,7 +117,7 @@ pub(super) fn drop_clean(cx: &ShardContext, shard: &mut Shard) -> bool {
 /// One pass of eviction, which goes from shard to shard.
 pub struct EvictionPass<'a> {
     cx: &'a ShardContext,
-    live: &'a Live,
+    live: &'a ActiveSettings,
     terms: Eviction<'a>,
     random: Random,
     pub least_stock: Stock,
@@ -125,7 +129,7 @@ pub struct EvictionPass<'a> {
 
 impl<'a> EvictionPass<'a> {
     /// Returns nothing if the settings allow no eviction.
-    pub fn begin(cx: &'a ShardContext, live: &'a Live) -> Option<Self> {
+    pub fn begin(cx: &'a ShardContext, live: &'a ActiveSettings) -> Option<Self> {
         let policy = live.config.max_memory_policy;
         if policy == MaxMemoryPolicy::NoEviction || live.config.import_mode {
             return None;
@@ -188,7 +192,7 @@ impl<'a> EvictionPass<'a> {
             }
             note_turnover(cx, self.live, freed as u64, max as u64);
             if effects.has_news() && cx.committer().has_listeners() {
-                gauge.grace.ask();
+                gauge.delivery.ask();
             }
             keys > 0
         });

@@ -47,7 +47,7 @@ impl Shards for HeldShards<'_, '_> {
     }
 
     fn held(&self) -> ShardSet {
-        self.0.set_with_gate()
+        self.0.set_with_script_lock()
     }
 
     fn step_to(&mut self, next: usize, done: Option<usize>) -> ShardStep {
@@ -63,9 +63,9 @@ impl Shards for HeldShards<'_, '_> {
 
     fn try_take(&mut self, wanted: ShardSet) -> bool {
         planted!(EarlyRelease if wanted.is_empty(), self.0.let_go());
-        // Only one hold at a time has the gate, so its loans cannot starve a waiter.
+        // Only one hold at a time has the script lock, so its loans cannot starve a waiter.
         (wanted - self.held()).iter().all(|index| self.0.try_take_soon(index))
-            || (self.0.has(ShardSet::GATE_INDEX) && self.0.try_borrow(wanted))
+            || (self.0.has(ShardSet::SCRIPT_LOCK_INDEX) && self.0.try_borrow(wanted))
     }
 
     fn try_overtake(&mut self, wanted: ShardSet) -> bool {

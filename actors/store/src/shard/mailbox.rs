@@ -8,7 +8,7 @@ use super::stint::Stint;
 use super::{Progress, ShardMessage};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::queued_lock::Tuning;
-use simurgh_kernel::{core, rehearsal, time};
+use simurgh_kernel::{core, sim_hooks, time};
 use simurgh_protocol::ShardSet;
 use simurgh_storage::Shard;
 use std::mem::{Discriminant, discriminant};
@@ -59,7 +59,7 @@ impl ShardMailbox {
 
     /// The locks, for the simulator's faults and judges. `None` in a server.
     pub fn simulated_locks(&self) -> Option<&ShardLocks> {
-        rehearsal::is_on().then_some(&self.locks)
+        sim_hooks::is_on().then_some(&self.locks)
     }
 
     pub fn all(&self) -> ShardSet {

@@ -18,7 +18,7 @@ use simurgh_cluster::SlotSet;
 use simurgh_search::Catalog;
 use simurgh_storage::cold::{EncodedChange, LeftoverSweep, LoadError, Space, UnreadKey, ValuePin};
 use simurgh_storage::feed::Keeper;
-use simurgh_storage::snapshot::{SnapshotPiece, SnapshotPlan, StepBudget, Tour};
+use simurgh_storage::snapshot::{SnapshotCursor, SnapshotPiece, SnapshotPlan, StepBudget};
 use simurgh_storage::{Discarded, Shard, Shards, Touched};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ pub enum ShardMessage<'m, 'a> {
     /// Renew the figures that a census falls back on.
     RenewFigures,
     /// Encode some keys for the running snapshot.
-    Visit(&'m mut Tour, StepBudget, &'m mut SnapshotPiece),
+    Visit(&'m mut SnapshotCursor, StepBudget, &'m mut SnapshotPiece),
     /// Give that snapshot the old values that writers have encoded.
     TakeHandedOver(&'m mut SnapshotPiece),
 
@@ -156,8 +156,8 @@ impl ShardMessage<'_, '_> {
             Self::PublishSize => cx.memory.publish(shard),
             Self::Count(census, detail) => census.count(shard, &cx.last_visits, *detail),
             Self::RenewFigures => cx.last_visits.renew(shard),
-            Self::Visit(tour, budget, piece) => {
-                cx.reaper.discard(tour.step(shard, *budget, piece).into_iter().map(Discarded::Database).collect());
+            Self::Visit(cursor, budget, piece) => {
+                cx.reaper.discard(cursor.step(shard, *budget, piece).into_iter().map(Discarded::Database).collect());
             }
             Self::TakeHandedOver(piece) => shard.take_handed_over(piece),
             Self::Fetch(fetch) => fetch.begin(shard),

@@ -8,7 +8,7 @@
 //! | `message`, `context` | the messages with their handler, and the parts of the node that it uses |
 //! | `mailbox`, `stint` | the ways to send a message, and the share that long work gets of busy shards |
 //! | `suspension` | a moment in which no shard does anything else |
-//! | `hold`, `placement`, `contention`, `crowd`, `owed_turns` | for the request path |
+//! | `hold`, `placement`, `contention`, `wide_credit`, `owed_turns` | for the request path |
 //! | the other files | the work of the messages, by subject |
 
 pub mod census;
@@ -16,7 +16,6 @@ pub mod cold;
 pub mod contention;
 pub mod contents;
 pub mod context;
-pub mod crowd;
 pub mod defrag;
 pub mod documents;
 pub mod eviction;
@@ -32,6 +31,7 @@ pub mod prefixes;
 pub mod snapshot;
 mod stint;
 mod suspension;
+pub mod wide_credit;
 
 pub use mailbox::{Effort, ShardMailbox};
 pub use message::{Progress, ShardMessage};

@@ -1,7 +1,7 @@
 //! The `maxmemory` of users: hands new prefixes to the shards, and counts the keys that are already there.
 
 use super::{Effort, ShardMailbox, ShardMessage};
-use crate::configuration::Live;
+use crate::configuration::ActiveSettings;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::acl::PrefixCounters;
@@ -47,7 +47,7 @@ impl PrefixCount {
     }
 
     /// Returns whether the shard has more keys to count.
-    pub(super) fn step(&self, live: &Arc<Live>, shard: &mut Shard) -> bool {
+    pub(super) fn step(&self, live: &Arc<ActiveSettings>, shard: &mut Shard) -> bool {
         let is_done = shard.count_prefixes(&live.prefixes, Knob::PrefixCountStep.or(STEP_KEYS));
         let counted = &mut self.counted_under(live).shards;
         if is_done {
@@ -59,7 +59,7 @@ impl PrefixCount {
     }
 
     /// The count begins anew if `live` has other prefixes.
-    fn counted_under(&self, live: &Arc<Live>) -> LockGuard<'_, Counted> {
+    fn counted_under(&self, live: &Arc<ActiveSettings>) -> LockGuard<'_, Counted> {
         let mut counted = self.counted.lock();
         if !counted.prefixes.as_ref().is_some_and(|known| Arc::ptr_eq(known, &live.prefixes)) {
             *counted = Counted { prefixes: Some(live.prefixes.clone()), shards: ShardSet::EMPTY };

@@ -6,7 +6,7 @@ use super::stint::Stint;
 use super::{ShardMailbox, ShardMessage, Suspension};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::ColdExport;
-use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotPiece, SnapshotPlan, StepBudget, Stop, Tour};
+use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotCursor, SnapshotPiece, SnapshotPlan, StepBudget, Stop};
 use simurgh_storage::{Layout, Shards};
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -60,19 +60,19 @@ pub(crate) struct SnapshotVisitor<'a, 'h> {
     /// The shards, if the caller holds them already.
     held: Option<&'a mut Suspension<'h>>,
     stint: Stint<'a>,
-    tour: Tour,
+    cursor: SnapshotCursor,
 }
 
 impl<'a, 'h> SnapshotVisitor<'a, 'h> {
     pub fn new(shards: &'a ShardMailbox, plan: &'a SnapshotPlan, held: Option<&'a mut Suspension<'h>>) -> Self {
         let cx = &shards.context;
-        Self { cx, plan, held, stint: Stint::new(shards), tour: Tour::new(cx.layout.shards) }
+        Self { cx, plan, held, stint: Stint::new(shards), cursor: SnapshotCursor::new(cx.layout.shards) }
     }
 
     /// Without a budget, the shard only gives what writers have handed over.
     async fn visit(&mut self, index: usize, budget: Option<StepBudget>, piece: &mut SnapshotPiece) {
         let mut message = match budget {
-            Some(budget) => ShardMessage::Visit(&mut self.tour, budget, piece),
+            Some(budget) => ShardMessage::Visit(&mut self.cursor, budget, piece),
             None => ShardMessage::TakeHandedOver(piece),
         };
         match &mut self.held {
@@ -101,11 +101,11 @@ impl<'a, 'h> SnapshotVisitor<'a, 'h> {
             return true;
         }
         if !piece.is_open() && self.plan.whole_bytes() > Knob::SnapshotHanded.or(HANDED_BYTES_MAX) {
-            for index in self.tour.seen()..self.cx.layout.shards {
+            for index in self.cursor.seen()..self.cx.layout.shards {
                 self.visit(index, None, piece).await;
             }
         }
-        match self.tour.next(self.plan, piece) {
+        match self.cursor.next(self.plan, piece) {
             Stop::Shard(index) => {
                 self.visit(index, Some(budget), piece).await;
                 true

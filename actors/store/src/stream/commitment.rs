@@ -8,7 +8,7 @@ use crate::facts::GroupFact;
 use simurgh_cluster::group::{EpochStart, LogEnd, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::planted;
 use std::sync::atomic::Ordering::{Acquire, Release, SeqCst};
@@ -184,17 +184,17 @@ impl Commitment {
         let before = quorum.committed_offset();
         change(quorum);
         if let Some(offset) = quorum.committed_offset().filter(|offset| Some(*offset) != before) {
-            rehearsal::testify(|| GroupFact::Committed(start.at(offset)));
+            sim_hooks::report_fact(|| GroupFact::Committed(start.at(offset)));
             if before.is_none() {
                 self.changed.notify_one();
             }
         }
         let round = quorum.confirmed_round(self.asked_round.load(SeqCst));
         if round.is_some_and(|round| round > log.kept(Promise::Confirmed)) {
-            rehearsal::testify(|| GroupFact::ReadsConfirmed { epoch: start.epoch });
+            sim_hooks::report_fact(|| GroupFact::ReadsConfirmed { epoch: start.epoch });
         }
         let position = quorum.committed_position().unwrap_or(0);
-        rehearsal::testify(|| GroupFact::FileCommitted { epoch: start.epoch, group: start.group, position });
+        sim_hooks::report_fact(|| GroupFact::FileCommitted { epoch: start.epoch, group: start.group, position });
         let has_moved = log.note_commit(position, round.unwrap_or(0));
         let is_first = before.is_none() && quorum.committed_offset().is_some();
         drop(leadership);

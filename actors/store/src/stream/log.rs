@@ -81,7 +81,7 @@ pub struct AofLog {
     news: Arc<News>,
     pub(crate) disk_speed: DiskSpeed,
     /// The cores wait for processors.
-    is_crowded: AtomicBool,
+    is_short_of_processors: AtomicBool,
     /// Memory of the buffer that is being written.
     capacity_taken: CachePadded<AtomicU64>,
     waiting: Vec<CoreWaiters>,

@@ -6,7 +6,7 @@
 
 use super::gathering::Gathering;
 use simurgh_kernel::core::Core;
-use simurgh_kernel::{random, rehearsal, time};
+use simurgh_kernel::{random, sim_hooks, time};
 use simurgh_node::Node;
 use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_node::registry::shared::ClientShared;
@@ -81,13 +81,13 @@ impl Balancer {
         }
         let round_ns = time::monotonic_ns() - self.at_ns;
         let mut loads = self.measure(cores);
-        if rehearsal::is_on() {
+        if sim_hooks::is_on() {
             let drawn = random::entropy_u64();
-            node.store.log.set_crowded(drawn >> 62 == 0);
+            node.store.log.set_short_of_processors(drawn >> 62 == 0);
             return move_any(node, cores.len(), drawn as usize);
         }
         let in_use = self.gathering.cores_in_use(cores, round_ns);
-        node.store.log.set_crowded(self.gathering.is_crowded);
+        node.store.log.set_short_of_processors(self.gathering.is_short_of_processors);
         // An operator who has chosen a number of threads gets all of them.
         if node.configuration.current().config.threads == 0 {
             node.cores_in_use.store(in_use, Relaxed);

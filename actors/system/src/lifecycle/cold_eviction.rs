@@ -6,7 +6,7 @@ use simurgh_kernel::{blocking, random};
 use simurgh_node::Node;
 use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_storage::cold::{LoadError, SampledKey, Space};
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::StorageEngine;
 use simurgh_store::shard::ShardMessage;
@@ -45,7 +45,7 @@ pub(super) async fn keep_size(node: &Arc<Node>, engine: &StorageEngine) -> Resul
 struct EvictionRound<'a> {
     node: &'a Arc<Node>,
     engine: &'a StorageEngine,
-    live: &'a Live,
+    live: &'a ActiveSettings,
     policy: MaxMemoryPolicy,
     left_bytes: u64,
     keys: u64,

@@ -32,7 +32,7 @@ struct Usage {
 }
 
 impl Usage {
-    fn is_crowded(self) -> bool {
+    fn is_short_of_processors(self) -> bool {
         self.running >= LOAD_MIN && self.idle < IDLE_MIN && self.waiting >= self.running * COMPETING
     }
 }
@@ -40,7 +40,7 @@ impl Usage {
 #[derive(Debug, Default)]
 pub(super) struct Gathering {
     /// Whether the cores competed for processors in the last round.
-    pub is_crowded: bool,
+    pub is_short_of_processors: bool,
     /// The number of cores in use, if that is not all.
     gathered_on: Option<usize>,
     /// Rounds until the next decision.
@@ -54,7 +54,7 @@ impl Gathering {
     /// Ends a round of `round_ns`, and returns how many of the cores should serve the active connections.
     pub fn cores_in_use(&mut self, cores: &[Core], round_ns: u64) -> usize {
         let usage = self.measure(cores, round_ns).unwrap_or_default();
-        self.is_crowded = usage.is_crowded();
+        self.is_short_of_processors = usage.is_short_of_processors();
         self.decide(cores.len(), usage)
     }
 
@@ -91,7 +91,7 @@ impl Gathering {
             self.rounds_to_wait -= 1;
         } else if self.gathered_on.is_none() {
             let needed = (usage.running - SAVING).ceil() as usize;
-            if needed < cores && usage.is_crowded() {
+            if needed < cores && usage.is_short_of_processors() {
                 self.gathered_on = Some(needed);
                 self.rounds_to_wait = SETTLING_ROUNDS;
             }
@@ -108,23 +108,23 @@ impl Gathering {
 mod tests {
     use super::*;
 
-    const CROWDED: Usage = Usage { running: 1.0, waiting: 0.3, idle: 0.2 };
+    const SHORT: Usage = Usage { running: 1.0, waiting: 0.3, idle: 0.2 };
 
     #[test]
     fn connections_gather_only_if_cores_compete_and_fewer_can_do_their_work() {
         let first_decision = |cores, usage| Gathering::default().decide(cores, usage);
-        assert_eq!(first_decision(2, CROWDED), 1);
-        assert_eq!(first_decision(2, Usage { waiting: 0.02, ..CROWDED }), 2);
-        assert_eq!(first_decision(2, Usage { running: 1.5, ..CROWDED }), 2);
-        assert_eq!(first_decision(2, Usage { idle: 0.8, ..CROWDED }), 2);
+        assert_eq!(first_decision(2, SHORT), 1);
+        assert_eq!(first_decision(2, Usage { waiting: 0.02, ..SHORT }), 2);
+        assert_eq!(first_decision(2, Usage { running: 1.5, ..SHORT }), 2);
+        assert_eq!(first_decision(2, Usage { idle: 0.8, ..SHORT }), 2);
         assert_eq!(first_decision(16, Usage { running: 5.6, waiting: 4.0, idle: 0.0 }), 6);
     }
 
     #[test]
     fn an_idle_processor_another_program_or_the_end_of_the_load_ends_it() {
-        for change in [Usage { idle: 0.8, ..CROWDED }, Usage { waiting: 0.5, ..CROWDED }, Usage::default()] {
+        for change in [Usage { idle: 0.8, ..SHORT }, Usage { waiting: 0.5, ..SHORT }, Usage::default()] {
             let mut gathering = Gathering::default();
-            assert!((0..10).all(|_| gathering.decide(2, CROWDED) == 1));
+            assert!((0..10).all(|_| gathering.decide(2, SHORT) == 1));
             assert_eq!(gathering.decide(2, change), 2);
         }
     }
@@ -132,7 +132,7 @@ mod tests {
     #[test]
     fn attempts_that_fail_become_rare() {
         let mut gathering = Gathering::default();
-        let gathered = (0..1000).filter(|_| gathering.decide(2, Usage { waiting: 0.5, ..CROWDED }) == 1);
+        let gathered = (0..1000).filter(|_| gathering.decide(2, Usage { waiting: 0.5, ..SHORT }) == 1);
         assert!(gathered.count() < 20);
     }
 }

@@ -128,7 +128,7 @@ impl StartingNode {
         snapshotter::start(&node.store, &snapshot_core);
         node.store.loading.end_start();
         node.store.news.announce(Topic::State);
-        node.listening.gate.open_after_loading();
+        node.listening.switch.open_after_loading();
         let background = [log_core, snapshot_core, index_core].into_iter().chain(engine_cores).collect();
         Running { node, cores, listeners, http_core, background, lock }
     }

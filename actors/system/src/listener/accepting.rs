@@ -92,7 +92,7 @@ impl Accepting {
         let node = &self.node;
         let mut accepted = pin!(listener.accept());
         poll_fn(|cx| {
-            let is_closed = || node.store.shutdown.is_asked() || node.listening.gate.poll_open(cx).is_pending();
+            let is_closed = || node.store.shutdown.is_asked() || node.listening.switch.poll_open(cx).is_pending();
             if listener.is_activated() && is_closed() {
                 return Poll::Pending;
             }

@@ -68,7 +68,7 @@ async fn admit(
 
 /// Leaves new connections to the next start, if a service manager owns the sockets.
 pub fn pause_accepting(node: &Node) -> AcceptPause {
-    node.listening.gate.pause()
+    node.listening.switch.pause()
 }
 
 /// Serves a connection whose bytes the caller relays from `address`. The caller has applied TLS and protected mode.

@@ -57,14 +57,14 @@ impl Measure {
 pub async fn find(order: &CliOrder, measure: Measure, runner: &mut Runner<'_>) -> Result<()> {
     let Runner { session, printer, .. } = runner;
     let mut walk = KeyWalk::begin(order, session).await?;
-    let mut census = Census::new(measure, walk.count_keys(session).await?);
+    let mut key_sizes = KeySizes::new(measure, walk.count_keys(session).await?);
     // A replica in a cluster answers for its keys only after this. Other servers may refuse it.
     session.connection().await?.ask(&["READONLY"]).await?;
     printer.screen.print_line(HEADING)?;
     while let Some(keys) = walk.next(session).await? {
-        printer.screen.print(census.examine(&keys, session.connection().await?).await?)?;
+        printer.screen.print(key_sizes.examine(&keys, session.connection().await?).await?)?;
     }
-    printer.screen.print(census.summary())
+    printer.screen.print(key_sizes.summary())
 }
 
 #[derive(Default)]
@@ -76,7 +76,7 @@ struct TypeTally {
     largest_key: String,
 }
 
-struct Census {
+struct KeySizes {
     measure: Measure,
     expected_keys: u64,
     keys: u64,
@@ -84,7 +84,7 @@ struct Census {
     types: BTreeMap<String, TypeTally>,
 }
 
-impl Census {
+impl KeySizes {
     fn new(measure: Measure, expected_keys: u64) -> Self {
         let mut types = BTreeMap::new();
         types.extend(COUNTED.map(|(name, ..)| (name.to_owned(), TypeTally::default())));

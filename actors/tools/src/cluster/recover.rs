@@ -4,11 +4,11 @@
 //!
 //! | file | subject |
 //! | --- | --- |
-//! | `census` | the nodes that answer, and what each has |
+//! | `participants` | the nodes that answer, and what each has |
 //! | `plan` | what is wrong, in words |
 //! | `strays` | moves keys to the owners of their slots |
 
-mod census;
+mod participants;
 mod plan;
 mod strays;
 
@@ -18,7 +18,7 @@ use super::survey::Survey;
 use crate::group::access::GroupAccess;
 use crate::together::together;
 use anyhow::{Context as _, Result, bail};
-use census::{Census, FoundNode};
+use participants::{FoundNode, Participants};
 use plan::RecoveryPlan;
 use simurgh_kernel::time;
 use simurgh_protocol::SlotSet;
@@ -38,9 +38,9 @@ pub async fn recover(
     accepts_loss: bool,
     out: &mut dyn Write,
 ) -> Result<bool> {
-    let census = Census::take(access, addresses).await?;
-    census.write(out)?;
-    let plan = RecoveryPlan::of(&census, census.chart(access).await.ok().as_ref());
+    let participants = Participants::take(access, addresses).await?;
+    participants.write(out)?;
+    let plan = RecoveryPlan::of(&participants, participants.chart(access).await.ok().as_ref());
     let steps = plan.steps();
     if steps.is_empty() {
         writeln!(out, "\nAll slots are served, and each key is at its owner. There is nothing to recover.")?;
@@ -56,13 +56,13 @@ pub async fn recover(
         return Ok(false);
     }
     writeln!(out)?;
-    let recovery = Recovery { access, census: &census };
+    let recovery = Recovery { access, participants: &participants };
     let done = async {
         recovery.regain_majority(&plan).await?;
         recovery.elect(&plan, out).await?;
         recovery.cover_slots(&plan, out).await?;
-        strays::move_all(access, &census, out).await?;
-        Survey::take_when_settled(&access.at(&census.newest().address)).await
+        strays::move_all(access, &participants, out).await?;
+        Survey::take_when_settled(&access.at(&participants.newest().address)).await
     };
     let survey = done.await.context("the recovery has stopped. Run the command again to go on")?;
     let keys: u64 = survey.owners().filter_map(|group| Some(group.serving_info().ok()?.keys())).sum();
@@ -76,7 +76,7 @@ pub async fn recover(
 
 struct Recovery<'a> {
     access: &'a GroupAccess,
-    census: &'a Census,
+    participants: &'a Participants,
 }
 
 impl Recovery<'_> {
@@ -84,7 +84,7 @@ impl Recovery<'_> {
         if plan.outsiders.is_empty() {
             return Ok(());
         }
-        let newest = self.census.newest();
+        let newest = self.participants.newest();
         let meet = async |other: &FoundNode| {
             let FoundNode { address: HostPort { host, port }, inventory } = other;
             let words = ["CLUSTER", "MEET", host, &port.to_string(), &inventory.bus_port.to_string()];
@@ -93,7 +93,7 @@ impl Recovery<'_> {
             Ok(())
         };
         let are_all_in = async || -> Result<()> {
-            let now = self.census.take_again(self.access).await?;
+            let now = self.participants.take_again(self.access).await?;
             let others = now.nodes.iter().filter(|node| node.address != newest.address);
             together(others.filter(|node| !node.inventory.hears_majority()).map(meet)).await?;
             if !now.nodes.iter().any(|node| node.inventory.hears_majority()) {
@@ -111,7 +111,7 @@ impl Recovery<'_> {
         let deadline_ns = time::monotonic_ns() + ELECTION_PATIENCE.as_nanos() as u64;
         let mut chosen = Vec::new();
         let all_serve = async || -> Result<()> {
-            let now = self.census.take_again(self.access).await?;
+            let now = self.participants.take_again(self.access).await?;
             let unserved = RecoveryPlan::of(&now, None).unserved;
             let Some(first) = unserved.first() else { return Ok(()) };
             // Only what the operator has seen in the plan is given up.
@@ -134,7 +134,8 @@ impl Recovery<'_> {
         if plan.orphaned.is_empty() {
             return Ok(());
         }
-        let (now, chart) = (self.census.take_again(self.access).await?, self.census.chart(self.access).await?);
+        let (now, chart) =
+            (self.participants.take_again(self.access).await?, self.participants.chart(self.access).await?);
         let mut orphaned = plan.orphaned.intersection(&RecoveryPlan::of(&now, Some(&chart)).orphaned);
         let mut primaries: Vec<&FoundNode> = now.nodes.iter().filter(|node| node.inventory.takes_writes).collect();
         // A group that has stray keys and no slots has most likely owned all slots around them.

@@ -20,7 +20,7 @@ use simurgh_storage::rdb::write::Access;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SendMode {
     /// Only asks whether each key may be written, and whether it exists.
-    Rehearse,
+    DryRun,
     Keep,
     Replace,
 }
@@ -93,7 +93,7 @@ impl KeyJob {
         match (self.stage, self.mode) {
             (JobStage::CompareExpiry, _) => pipeline.push(&[b"PEXPIRETIME", key]),
             (JobStage::CompareValue, _) => pipeline.push(&[b"DUMP", key]),
-            (_, SendMode::Rehearse) => pipeline.push(&[b"RESTORE", key, LONG_AGO, payload, b"ABSTTL"]),
+            (_, SendMode::DryRun) => pipeline.push(&[b"RESTORE", key, LONG_AGO, payload, b"ABSTTL"]),
             (_, mode) => pipeline.push_with(|out| {
                 encode_restore(out, (key, payload), self.expire_at_ms, self.access, mode == SendMode::Replace)
             }),

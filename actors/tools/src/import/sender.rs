@@ -74,7 +74,7 @@ pub struct KeySender<'a> {
     codec: ValueCodec,
     links: Vec<PrimaryLink>,
     watch: LossWatch,
-    /// The payload of a rehearsal.
+    /// The payload of a dry run.
     stand_in: Vec<u8>,
     gathered: GatheredJobs,
     /// The database of the batch under way.
@@ -105,7 +105,7 @@ impl<'a> KeySender<'a> {
     }
 
     pub async fn add(&mut self, key: &RawKey<'_>, mut value: PreparedValue) -> Result<()> {
-        if self.mode == SendMode::Rehearse {
+        if self.mode == SendMode::DryRun {
             value.payload = self.stand_in.clone();
         } else if key.unpacked_bytes.max(value.payload.len()) > self.whole_bytes_max
             && let Some(sliced) = SlicedKey::new(key, &self.codec, self.mode)?

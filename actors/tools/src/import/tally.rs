@@ -32,7 +32,7 @@ pub fn brought(keys: u64, plan: &Plan) -> String {
 #[derive(Default)]
 pub struct Tally {
     pub imported: u64,
-    /// What the imported keys of a rehearsal would take.
+    /// What the imported keys of a dry run would take.
     pub demand: Demand,
     pub expired: u64,
     pub unmatched: u64,

@@ -65,12 +65,12 @@ pub(super) fn applicant(local: &LocalNode, meetings: &Meetings) -> Option<Applic
     if local.membership.raft().is_some() {
         return meetings.application(&local.membership);
     }
-    Some(match (offered_cluster(local), roster(local)) {
+    Some(match (offered_cluster(local), founders(local)) {
         _ if local.run.is_loading() || local.membership.nodes_file().is_some() => Applicant::Waiting,
         (Some(cluster), _) if may_give_up_data(local, cluster) => {
             Applicant::Joins { cluster, groups_wanted: local.settings.groups_wanted }
         }
-        (None, Ok(roster)) => Applicant::Forms { roster, has_keys: local.data.has_keys },
+        (None, Ok(founders)) => Applicant::Forms { founders, has_keys: local.data.has_keys },
         _ => Applicant::Waiting,
     })
 }
@@ -92,7 +92,7 @@ pub(super) fn listed_node(local: &LocalNode, address: &NodeAddress) -> Option<No
 }
 
 /// The nodes of `group-peers`, if all of them are there.
-pub(super) fn roster(local: &LocalNode) -> Result<Vec<NodeId>, String> {
+pub(super) fn founders(local: &LocalNode) -> Result<Vec<NodeId>, String> {
     if local.membership.identity().former_cluster.is_some() {
         return Err("it has been in a group, and hears no node of it. If that group is gone for good, see GROUP \
                     RECOVER"

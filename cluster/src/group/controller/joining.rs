@@ -4,7 +4,7 @@
 //! that returns empty cannot form a second one. A node never gives up keys that the group has not written.
 
 use super::GroupController;
-use super::admission::{Admission, listed_node, may_give_up_data, offered_cluster, roster};
+use super::admission::{Admission, founders, listed_node, may_give_up_data, offered_cluster};
 use super::adoption::follow_own_file;
 use super::local::LocalNode;
 use crate::group::consensus::AppliedState;
@@ -83,13 +83,13 @@ impl GroupController {
 
     /// Forms the group if this node is the one to do so: the one with keys, or else the one with the first name.
     fn try_to_form(&mut self) -> Result<(), String> {
-        let roster = roster(&self.local)?;
+        let founders = founders(&self.local)?;
         let Some(own) = self.as_peer() else { return Ok(()) };
         let peer_of = |node: &NodeId| self.local.peers.heard.get(node).unwrap_or(&own);
         let mut holders = Members::new();
-        for node in &roster {
+        for node in &founders {
             match &peer_of(node).beacon.applicant {
-                Some(Applicant::Forms { roster: theirs, has_keys }) if *theirs == roster => {
+                Some(Applicant::Forms { founders: theirs, has_keys }) if *theirs == founders => {
                     holders.extend(has_keys.then_some(*node));
                 }
                 _ => {
@@ -99,20 +99,20 @@ impl GroupController {
             }
         }
         let nodes: BTreeMap<NodeId, NodeEntry> =
-            roster.iter().map(|node| (*node, peer_of(node).beacon.node.clone())).collect();
+            founders.iter().map(|node| (*node, peer_of(node).beacon.node.clone())).collect();
         check_founders(&nodes, &holders)?;
-        let version = first_version(roster.iter().map(peer_of), holders.first().map(peer_of))?;
-        let founder = holders.first().or(roster.iter().min_by_key(|node| &nodes[*node].name));
+        let version = first_version(founders.iter().map(peer_of), holders.first().map(peer_of))?;
+        let founder = holders.first().or(founders.iter().min_by_key(|node| &nodes[*node].name));
         if founder == Some(&self.local.id()) {
             let (mut nodes, id) = (nodes, GroupId::from_random(self.random.draw()));
             let listed = self.local.settings.peers.iter().filter_map(|address| listed_node(&self.local, address));
             let listed: Vec<_> = listed.filter_map(|node| nodes.remove_entry(&node)).collect();
             let groups = self.local.settings.groups_wanted;
-            let mut map = ClusterMap::of_roster(id, &listed, holders.first().copied(), groups)?;
+            let mut map = ClusterMap::of_founders(id, &listed, holders.first().copied(), groups)?;
             let wants_quorum = |node| peer_of(node).beacon.condition.safety.is_some_and(|it| it.waits_for_quorum);
-            map.waits_for_quorum = version >= ProtocolVersion::V6 && roster.iter().all(wants_quorum);
+            map.waits_for_quorum = version >= ProtocolVersion::V6 && founders.iter().all(wants_quorum);
             let what = if map.groups.len() > 1 { "cluster" } else { "group" };
-            self.outbox.inform(format!("A new {what} of {} nodes is formed", roster.len()));
+            self.outbox.inform(format!("A new {what} of {} nodes is formed", founders.len()));
             self.found(map, version);
         }
         Ok(())

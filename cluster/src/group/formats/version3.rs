@@ -73,7 +73,7 @@ frozen! {
 
     enum Applicant {
         Waiting,
-        Forms { roster: Vec<NodeId>, has_keys: bool },
+        Forms { founders: Vec<NodeId>, has_keys: bool },
         Joins { cluster: GroupId, groups_wanted: u64 },
         Brings { cluster: GroupId, slots: SlotSet, leftovers: SlotSet },
     };

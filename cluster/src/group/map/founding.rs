@@ -49,24 +49,24 @@ impl ClusterMap {
 
     /// Deals the nodes into `count` groups, in turn and zone by zone, so that a group's nodes lie in different zones, or else on
     /// different hosts. The groups share the slots, unless a `holder` brings keys. Then its group gets all.
-    pub(in crate::group) fn of_roster(
+    pub(in crate::group) fn of_founders(
         id: GroupId,
-        roster: &[(NodeId, NodeEntry)],
+        founders: &[(NodeId, NodeEntry)],
         holder: Option<NodeId>,
         count: usize,
     ) -> Result<Self, Refusal> {
-        let data_nodes = roster.iter().filter(|(_, entry)| !entry.is_arbiter).count();
-        if data_nodes < count || roster.len() > count * GROUP_NODES_MAX {
+        let data_nodes = founders.iter().filter(|(_, entry)| !entry.is_arbiter).count();
+        if data_nodes < count || founders.len() > count * GROUP_NODES_MAX {
             return Err(format!(
                 "cluster-groups is {count}, and each group needs a node with data and has at most {GROUP_NODES_MAX} nodes"
             ));
         }
-        let mut order: Vec<&(NodeId, NodeEntry)> = roster.iter().collect();
+        let mut order: Vec<&(NodeId, NodeEntry)> = founders.iter().collect();
         let first_beside =
-            |entry: &NodeEntry| roster.iter().position(|(_, it)| it.zone_or_host() == entry.zone_or_host());
+            |entry: &NodeEntry| founders.iter().position(|(_, it)| it.zone_or_host() == entry.zone_or_host());
         order.sort_by_key(|(_, entry)| (entry.is_arbiter, &entry.announced.zone, first_beside(entry)));
-        let places = roster.iter().enumerate().filter(|(at, (_, entry))| first_beside(entry) == Some(*at)).count();
-        let has_zones = (2..roster.len()).contains(&places);
+        let places = founders.iter().enumerate().filter(|(at, (_, entry))| first_beside(entry) == Some(*at)).count();
+        let has_zones = (2..founders.len()).contains(&places);
         let group_at = |index: usize| {
             let dealt = || order.iter().skip(index).step_by(count);
             let with_data: Vec<NodeId> =
@@ -83,6 +83,6 @@ impl ClusterMap {
             let group = GroupRecord::electing(dealt().map(|(node, _)| *node).collect(), holders, election, slots);
             (if index == 0 { id } else { GroupId::from_random(mix(id.0 + index as u64)) }, group)
         };
-        Ok(Self::of_groups(id, roster.iter().cloned().collect(), (0..count).map(group_at).collect()))
+        Ok(Self::of_groups(id, founders.iter().cloned().collect(), (0..count).map(group_at).collect()))
     }
 }

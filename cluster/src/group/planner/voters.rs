@@ -21,7 +21,7 @@ fn voters_wanted(map: &ClusterMap) -> usize {
 }
 
 /// How many of the other `voters` share the node's zone, and how many its group.
-fn crowding(map: &ClusterMap, voters: &Members, node: NodeId) -> (usize, usize) {
+fn voters_nearby(map: &ClusterMap, voters: &Members, node: NodeId) -> (usize, usize) {
     let zone_of = |node: &NodeId| map.nodes.get(node).map(NodeEntry::zone_or_host);
     let others = || voters.iter().filter(|voter| **voter != node);
     let in_zone = others().filter(|voter| zone_of(voter) == zone_of(&node)).count();
@@ -33,7 +33,7 @@ pub(in crate::group) fn first_voters(map: &ClusterMap, founder: NodeId) -> Membe
     let mut voters = Members::from([founder]);
     while voters.len() < voters_wanted(map).min(map.nodes.len()) {
         let others = map.nodes.keys().copied().filter(|node| !voters.contains(node));
-        voters.extend(others.min_by_key(|node| crowding(map, &voters, *node)));
+        voters.extend(others.min_by_key(|node| voters_nearby(map, &voters, *node)));
     }
     voters
 }
@@ -87,7 +87,7 @@ impl Planner<'_> {
 
     /// The lowest is the best voter beside the other `voters`.
     fn rank(&self, voters: &Members, node: NodeId) -> (bool, usize, bool, usize) {
-        let (in_zone, in_group) = crowding(self.map(), voters, node);
+        let (in_zone, in_group) = voters_nearby(self.map(), voters, node);
         (self.lost.contains(&node), in_zone, !self.is_favoured(node), in_group)
     }
 

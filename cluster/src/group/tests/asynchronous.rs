@@ -179,8 +179,8 @@ fn groups_and_primaries_are_spread_over_hosts() {
         (NodeId(id), NodeEntry { name, address, sentinel_port: 0, is_arbiter: false, announced: Announced::default() })
     };
     for list in ["a:1 b:1 c:1 a:2 b:2 c:2", "a:1 a:2 b:1 b:2 c:1 c:2"] {
-        let roster: Vec<_> = list.split(' ').zip(1..).map(entry).collect();
-        let map = ClusterMap::of_roster(GroupId(1), &roster, None, 3).unwrap();
+        let founders: Vec<_> = list.split(' ').zip(1..).map(entry).collect();
+        let map = ClusterMap::of_founders(GroupId(1), &founders, None, 3).unwrap();
         let hosts =
             |nodes: &Members| nodes.iter().map(|node| &map.nodes[node].address.host).collect::<BTreeSet<_>>().len();
         assert!(map.groups.values().all(|group| hosts(&group.nodes) == 2), "{list}");

@@ -198,7 +198,7 @@ fn payloads() -> Vec<(&'static str, Payload)> {
 fn applicant(number: u16) -> Option<Applicant> {
     match number {
         0 => Some(Applicant::Waiting),
-        1 => Some(Applicant::Forms { roster: vec![B, A], has_keys: true }),
+        1 => Some(Applicant::Forms { founders: vec![B, A], has_keys: true }),
         2 => Some(Applicant::Joins { cluster: FIRST, groups_wanted: 3 }),
         3 => Some(Applicant::Brings { cluster: FIRST, slots: slots(1, 2), leftovers: slots(3, 4) }),
         _ => None,

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use simurgh_cluster::group::{GroupState, GroupView};
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::config::ConfigKey;
 
 use crate::director::{Steps, direct};
@@ -57,7 +57,7 @@ pub async fn run_mishaps(world: SimWorld) {
     // Terms and epochs begin anew at any step, so the judges of testimony only keep the nodes' views.
     nodes.state().is_rebuilt = true;
     let mut views = Invariants::new(nodes.clone());
-    rehearsal::add_judge(move |fact| views.judge(fact));
+    sim_hooks::add_judge(move |fact| views.judge(fact));
     let (faults, ledger) = (GroupSteps::new(nodes.clone()), Ledger::new(nodes.clone()));
     direct(world, Mishaps { nodes, faults, random, ledger, is_cache, was_parted: false }).await;
 }

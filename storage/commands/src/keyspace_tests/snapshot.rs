@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use simurgh_formats::rdb::read::{RdbItem, RdbReader};
 use simurgh_formats::rdb::value::write_value;
 use simurgh_formats::rdb::write::RdbOrigin;
-use simurgh_keyspace::snapshot::{DatabaseSizeHint, SnapshotFile, SnapshotHeader, Stop, Tour};
+use simurgh_keyspace::snapshot::{DatabaseSizeHint, SnapshotCursor, SnapshotFile, SnapshotHeader, Stop};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, Lookup, lookup};
 use simurgh_protocol::resp::Range;
@@ -122,7 +122,7 @@ pub(super) struct RunningSnapshot {
     file: Option<SnapshotFile>,
     piece: SnapshotPiece,
     bytes: Vec<u8>,
-    cursor: Tour,
+    cursor: SnapshotCursor,
     pub step: StepBudget,
     /// Bytes that the last step wrote.
     pub written: usize,
@@ -168,7 +168,7 @@ impl RunningSnapshot {
             file: Some(file),
             piece: SnapshotPiece::default(),
             bytes,
-            cursor: Tour::new(fixture.layout.shards),
+            cursor: SnapshotCursor::new(fixture.layout.shards),
             step: STEP,
             written: 0,
         }

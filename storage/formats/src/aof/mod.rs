@@ -5,7 +5,7 @@
 //! appendonlydir/
 //!   appendonly.aof.manifest       manifest.rs   which files make up the data set, in which order
 //!   appendonly.aof.1.base.rdb     ../rdb        a snapshot (or, with aof-use-rdb-preamble no, records)
-//!   appendonly.aof.1.incr.aof     record.rs     records since, with a sum after each written group (seal.rs), and room for more (room.rs)
+//!   appendonly.aof.1.incr.aof     record.rs     records since, with a sum after each written group (seal.rs), and room for more (preallocation.rs)
 //! ```
 
 mod before;
@@ -13,11 +13,11 @@ pub mod check;
 pub mod groups;
 pub mod manifest;
 pub mod mark;
+pub mod preallocation;
 pub mod record;
 pub mod replay;
 pub mod reseal;
 mod role;
-pub mod room;
 pub mod seal;
 pub mod seek;
 mod tail;

@@ -27,16 +27,16 @@
 //!
 //! A file without a start line was written by Redis or Valkey and loads by Redis's rules: a truncated or zero-filled
 //! tail is cut, any other damage refused. With `aof-load-truncated no` every cut is refused. An open MULTI at the end
-//! is cut as a whole, always. Preallocated room (`room.rs`) does not count as a tail. Records that Redis or Valkey
+//! is cut as a whole, always. Preallocated room (`preallocation.rs`) does not count as a tail. Records that Redis or Valkey
 //! appended to our file are a tail without seals (rule 2); once such a tail is longer than any group of ours it is
 //! handed out as it is read.
 
 pub use self::options::ReplayOptions;
 pub use super::before::PrecedingFile;
 use super::mark::{MarkTracker, SealedMark};
+use super::preallocation::RoomLine;
 use super::record::{self, Parsed};
 use super::role::RecordRole;
-use super::room::RoomLine;
 use super::seal::{self, Annotation, AnnotationLine, Seal, Sealer};
 use super::tail::SealSearch;
 pub use super::verdict::{AofEnd, DamageReason, ReplayError, TruncatedTail};
@@ -45,7 +45,7 @@ use simurgh_protocol::resp::{Args, Range};
 
 mod judge;
 mod options;
-mod room;
+mod preallocation;
 
 /// A writer should seal at least this often. Larger groups are read too, but handed out before they are verified.
 pub const GROUP_BYTES_MAX: usize = 64 * 1024 * 1024;

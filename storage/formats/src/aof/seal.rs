@@ -20,7 +20,7 @@
 //! Neither line stands inside MULTI ... EXEC. The `1` in the start line is the version of this format.
 
 use super::mark::StreamMark;
-use super::room::{self, RoomLine};
+use super::preallocation::{self, RoomLine};
 use simurgh_values::codec::crc64::crc64;
 
 /// Longest annotation of another program, CR LF included: Redis and Valkey read as many bytes.
@@ -183,7 +183,7 @@ pub fn parse(line: &[u8]) -> Annotation {
     } else if let Some((mark, is_same)) = StreamMark::parse(line) {
         Annotation::Mark(mark, is_same)
     } else {
-        room::parse(line).map_or(Annotation::Unknown, Annotation::Room)
+        preallocation::parse(line).map_or(Annotation::Unknown, Annotation::Room)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Examines the bytes after the last valid seal for later seals, their synced positions, and missing sectors.
 
-use super::room;
+use super::preallocation;
 use super::seal::{self, Annotation, LINE_BYTES_MAX, SEAL_PREFIX};
 
 /// The unit in which a disk keeps or loses data.
@@ -67,7 +67,7 @@ pub(super) fn missing_sector(bytes: &[u8], offset: u64) -> Option<u64> {
         let sector = &bytes[at..end];
         // A part of one may be the front of a line.
         let is_whole = sector.len() as u64 == SECTOR_BYTES;
-        if sector.iter().all(|&byte| byte == 0) || is_whole && room::is_untouched(sector, begin) {
+        if sector.iter().all(|&byte| byte == 0) || is_whole && preallocation::is_untouched(sector, begin) {
             return Some(begin);
         }
         at = end;

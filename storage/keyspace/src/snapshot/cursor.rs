@@ -25,7 +25,7 @@ pub enum Stop {
 
 /// How far a visitor has come.
 #[derive(Debug)]
-pub struct Tour {
+pub struct SnapshotCursor {
     shards: usize,
     /// Shards below this one have been seen to their end, or have been again in this round.
     at: usize,
@@ -40,7 +40,7 @@ pub struct Tour {
     moves_before_search: u64,
 }
 
-impl Tour {
+impl SnapshotCursor {
     /// A cursor over `shards` shards.
     #[must_use]
     pub fn new(shards: usize) -> Self {

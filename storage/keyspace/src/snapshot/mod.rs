@@ -22,7 +22,7 @@ mod encode;
 mod file;
 mod large;
 
-pub use cursor::{Stop, Tour};
+pub use cursor::{SnapshotCursor, Stop};
 pub(crate) use cut::{SnapshotState, covers};
 pub(crate) use encode::{access_of, entry as write_entry};
 pub use file::{DatabaseSizeHint, SnapshotFile, SnapshotHeader};

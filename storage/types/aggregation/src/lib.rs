@@ -48,6 +48,7 @@
 //! assert!(filter.evaluate(&lookup)?.is_true());
 //! # Ok::<(), simurgh_aggregation::Error>(())
 //! ```
+#![forbid(unsafe_code)]
 
 mod budget;
 mod error;

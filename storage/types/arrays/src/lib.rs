@@ -7,6 +7,7 @@
 //! ```
 //!
 //! A hole takes no slot, so memory and time follow the number of elements, whatever their indexes are.
+#![forbid(unsafe_code)]
 
 mod array;
 mod dense;

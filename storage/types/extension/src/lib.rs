@@ -3,6 +3,7 @@
 //! A type implements [`Extension`] and describes itself with an [`ExtensionType`]. The keyspace then gives it expiry, eviction,
 //! memory counts, COPY, DUMP, snapshots in steps and digests. The crates beside this one are families of such types.
 //! A family can hold its own handlers too, written against [`FamilyContext`].
+#![forbid(unsafe_code)]
 
 mod chunk_tree;
 mod context;

@@ -7,6 +7,7 @@
 //!            ├─ editor   changes a document at all matches or at none
 //!            └─ text ─── value   packed bytes; above 4 KiB, a tree of shared parts
 //! ```
+#![forbid(unsafe_code)]
 
 mod author;
 pub mod commands;

@@ -42,6 +42,7 @@
 //! | `collections` | the persistent tree and postings |
 //!
 //! `docs/applications/search.md` lists the differences from Redis.
+#![forbid(unsafe_code)]
 
 mod arguments;
 mod budget;

@@ -10,6 +10,7 @@
 //!
 //! No result depends on where chunks begin and end, so nodes agree even if they have cut a series differently.
 //! `docs/applications/time-series.md` lists the limits and the differences from Redis.
+#![forbid(unsafe_code)]
 
 mod aggregation;
 mod chunk;

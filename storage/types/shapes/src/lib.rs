@@ -12,6 +12,7 @@
 //! assert!(document.relates(Relation::Within, &query));
 //! # Ok::<(), simurgh_shapes::Error>(())
 //! ```
+#![forbid(unsafe_code)]
 
 mod bounds;
 mod course;

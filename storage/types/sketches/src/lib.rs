@@ -4,6 +4,7 @@
 //! generator or calls the system's mathematical library, so replicas and replay reach the same bytes on any machine.
 //!
 //! Whatever allocates by a number takes a `limit`: the most bytes that the whole value may have afterwards.
+#![forbid(unsafe_code)]
 
 pub mod bloom;
 pub mod count_min;

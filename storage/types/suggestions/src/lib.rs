@@ -4,6 +4,7 @@
 //! texts, so a search opens only the nodes that can hold one of the best completions.
 //!
 //! `docs/applications/search.md` lists the differences from Redis.
+#![forbid(unsafe_code)]
 
 pub mod commands;
 mod completion;

@@ -5,7 +5,7 @@
 //! some more processor time.
 
 use super::turns::PluginTurns;
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_scripting::Watchdog;
 use simurgh_store::scripting::PLUGIN_SLICE;
 use std::cell::Cell;
@@ -71,7 +71,7 @@ impl LuaFuel {
             account.set(account.get().saturating_sub(amount));
         }
         // Simulated work takes no time.
-        let (ends_turn, is_overdue) = if rehearsal::is_on() {
+        let (ends_turn, is_overdue) = if sim_hooks::is_on() {
             (account.get() % SIMULATED_TURN < amount, self.steps_left.get() == 0)
         } else {
             self.read_time().map_or((false, false), |spent_ns| (self.turns.is_due(spent_ns), self.is_overdue(spent_ns)))

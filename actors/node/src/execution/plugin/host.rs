@@ -7,7 +7,7 @@ use crate::client::Client;
 use crate::execution::admit::Admission;
 use crate::execution::execute::HandlerCall;
 use crate::execution::permission::note_refusal;
-use simurgh_kernel::rehearsal;
+use simurgh_kernel::sim_hooks;
 use simurgh_protocol::command::{
     Command, CommandFlags, CommandTraits, DataCommand, Lookup, Senders, check_arity, with_name,
 };
@@ -208,7 +208,7 @@ impl<'a> CommandHost<'a> {
         self.calls += 1;
         if self.calls > FREE_CALLS && self.call_steps > CALL_STEPS_MAX {
             let cpu_ns = self.fuel.turns.cpu_ns();
-            if rehearsal::is_on() || cpu_ns - *self.late_since_ns.get_or_insert(cpu_ns) > LATE_CPU_NS_MAX {
+            if sim_hooks::is_on() || cpu_ns - *self.late_since_ns.get_or_insert(cpu_ns) > LATE_CPU_NS_MAX {
                 return Err("ERR the plug-in's command has called other commands for too long");
             }
         }

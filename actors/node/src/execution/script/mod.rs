@@ -9,7 +9,7 @@ use crate::client::Client;
 use crate::client::rules::Rules;
 use crate::client::state::{Lack, ScriptAttempt, ScriptRules};
 use crate::execution::script::host::ScriptHost;
-use crate::execution::script::reach::{awaits_indexes, needs_gate};
+use crate::execution::script::reach::{awaits_indexes, needs_script_lock};
 use crate::execution::script::watchdog::ScriptWatchdog;
 use simurgh_protocol::{CommandError, ShardSet, planted};
 use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
@@ -33,8 +33,8 @@ pub fn run_script(
         client.script.attempt = ScriptAttempt::Abandoned(Lack::Indexes);
         return Ok(());
     }
-    if needs_gate(client, shards.held(), callable.reach(), rules) && !shards.try_take(ShardSet::GATE) {
-        client.script.attempt = ScriptAttempt::Abandoned(Lack::Gate);
+    if needs_script_lock(client, shards.held(), callable.reach(), rules) && !shards.try_take(ShardSet::SCRIPT_LOCK) {
+        client.script.attempt = ScriptAttempt::Abandoned(Lack::ScriptLock);
         return Ok(());
     }
     if !client.session.rules.is_nested {

@@ -2,7 +2,7 @@
 //!
 //! An idle shard is taken. Otherwise a script without visible effects restarts with all shards, and its later runs
 //! start that way. A script with effects keeps its shards and waits, ahead of the whole queue. Two such scripts could wait
-//! for each other, so a script that may come to this takes the gate before it begins.
+//! for each other, so a script that may come to this takes the script lock before it begins.
 
 use crate::client::Client;
 use crate::client::state::{ScriptAttempt, ScriptRules};
@@ -15,7 +15,7 @@ use simurgh_scripting::{CallError, Callable, KeyReach};
 const CANNOT_WAIT: &str = "ERR a key that the script has not declared is in use, and the script cannot wait for it";
 
 /// Whether a script that begins with the `held` shards may need another shard after its first effect.
-pub(super) fn needs_gate(client: &Client, held: ShardSet, reach: KeyReach, rules: ScriptRules) -> bool {
+pub(super) fn needs_script_lock(client: &Client, held: ShardSet, reach: KeyReach, rules: ScriptRules) -> bool {
     let is_confined = match reach {
         KeyReach::Declared => true,
         KeyReach::Named => {
@@ -70,7 +70,7 @@ impl ScriptHost<'_> {
 
     fn wait_for(&mut self, lacking: ShardSet) -> Result<(), CallError> {
         // A script has no fiber if there was no memory for a stack.
-        if !fiber::is_inside() || !self.shards.try_take(ShardSet::GATE) {
+        if !fiber::is_inside() || !self.shards.try_take(ShardSet::SCRIPT_LOCK) {
             return Err(CANNOT_WAIT.into());
         }
         while !self.shards.try_overtake(lacking) {

@@ -13,7 +13,7 @@ use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::queued_lock::Detached;
-use simurgh_kernel::{core, rehearsal, time};
+use simurgh_kernel::{core, sim_hooks, time};
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_store::scripting::running::LongScript;
 use simurgh_store::shard::hold::{ShardHold, ShardJob};
@@ -36,10 +36,10 @@ pub fn note_wait(held: ShardSet) {
     WAITING_HOLD.set(held);
 }
 
-/// Runs a client with the `needed` shards of a hold, and with its gate. Returns `None` if the client is suspended and keeps those.
+/// Runs a client with the `needed` shards of a hold, and with its script lock. Returns `None` if the client is suspended and keeps those.
 pub(crate) fn run_in_turns(mut client: Box<Client>, held: &mut ShardHold<'_>, needed: ShardSet) -> Option<Box<Client>> {
     let (node, shared) = (client.script.handle_of(&client.node), client.shared.clone());
-    let detached = held.detach_part(needed | ShardSet::GATE);
+    let detached = held.detach_part(needed | ShardSet::SCRIPT_LOCK);
     let turn = fiber::start(move || {
         let node = client.script.handle_of(&client.node);
         let mut held = node.locks.attach(detached);
@@ -85,7 +85,7 @@ async fn go_on(
         }
         fiber.ready().await;
         // In the simulator the slice's own time passes during the rest.
-        let rests_from_ns = time::monotonic_ns() + if rehearsal::is_on() { SLICE.as_nanos() as u64 } else { 0 };
+        let rests_from_ns = time::monotonic_ns() + if sim_hooks::is_on() { SLICE.as_nanos() as u64 } else { 0 };
         core::rest_after(SLICE).await;
         if let Some(script) = node.scripting.running.of(shared.id) {
             script.excuse_since(rests_from_ns);

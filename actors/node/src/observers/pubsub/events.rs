@@ -21,12 +21,12 @@
 use super::Publisher;
 use crate::observers::Observers;
 use simurgh_storage::{Class, Effects, KeyspaceEvent};
-use simurgh_store::configuration::Live;
+use simurgh_store::configuration::ActiveSettings;
 
 impl Observers {
     /// Publishes the events in `effects`. Returns whether `sender` receives any.
     #[cold]
-    pub(crate) fn tell_events(&self, live: &Live, effects: &mut Effects, sender: &Publisher) -> bool {
+    pub(crate) fn tell_events(&self, live: &ActiveSettings, effects: &mut Effects, sender: &Publisher) -> bool {
         let (wanted, mut to_sender) = (live.storage.events, false);
         for event in effects.events.drain(..) {
             if self.pubsub.is_silent() {

@@ -13,7 +13,7 @@ pub enum AlwaysResident {
 impl Store {
     /// With a storage engine: what leaves the cache less than a quarter of `max`, if anything does.
     #[inline]
-    pub fn cache_crowded_by(&self, max: usize) -> Option<AlwaysResident> {
+    pub fn cache_filled_by(&self, max: usize) -> Option<AlwaysResident> {
         let (indexes, labels) = (self.memory.index_bytes(), self.engine.as_ref()?.tier.label_bytes.load(Relaxed));
         let most = if indexes >= labels { AlwaysResident::Indexes } else { AlwaysResident::Labels };
         (max > 0 && indexes + labels > max / 4 * 3).then_some(most)

@@ -32,7 +32,7 @@ impl PendingDefinitions {
 
     /// Starts with those that the store has.
     pub fn beside(store: &Arc<Store>, collision: Collision) -> Self {
-        let (libraries, catalog) = (store.scripting.libraries().clone(), store.indexes.roster().catalog.clone());
+        let (libraries, catalog) = (store.scripting.libraries().clone(), store.indexes.index_set().catalog.clone());
         Self { store: store.clone(), libraries, collision, catalog }
     }
 

@@ -49,7 +49,7 @@ pub(crate) use origin::StreamOrigin;
 pub(crate) use pool::WorkerPool;
 pub use progress::{LoadFigures, LoadProgress};
 
-use crate::configuration::Live;
+use crate::configuration::ActiveSettings;
 use crate::memory::transient::CopyGuard;
 use crate::verdict::Accepted;
 use simurgh_kernel::lock::Lock;
@@ -68,7 +68,7 @@ pub(crate) struct LoadContext {
     /// Slots, shards, databases.
     pub layout: Layout,
     /// The configuration, as it was when loading began.
-    pub live: Arc<Live>,
+    pub live: Arc<ActiveSettings>,
     /// The seed of the workers' random numbers.
     pub seed: u64,
     /// What handlers read, without the limits on clients: those may have been lowered since a write was acknowledged.

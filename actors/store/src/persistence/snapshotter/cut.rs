@@ -8,7 +8,7 @@ use crate::stream::StreamHead;
 use crate::stream::log::{AofEvent, CONGESTED_BYTES, FsyncMode, NextIncrement, mode_of};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::oneshot;
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_search::Catalog;
 use simurgh_storage::cold::ColdExport;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
@@ -72,7 +72,7 @@ impl PendingSnapshot {
         plan.dialect = transfer.as_ref().map_or(plan.dialect, |transfer| transfer.dialect);
         plan.slots = slots;
         plan.alarm = Some((CONGESTED_BYTES as u64, store.snapshots.was_congested.clone()));
-        if rehearsal::is_on() {
+        if sim_hooks::is_on() {
             // Simulated collections are small.
             plan = plan.with_large_bytes(0);
         }
@@ -107,7 +107,7 @@ impl PendingSnapshot {
             active,
             hints: Vec::new(),
             libraries: if is_whole { sources() } else { Vec::new() },
-            catalog: if is_whole { store.indexes.roster().catalog.clone() } else { Catalog::default() },
+            catalog: if is_whole { store.indexes.index_set().catalog.clone() } else { Catalog::default() },
             position,
             stream,
             is_replicated: store.stream.is_continuable(),

@@ -49,7 +49,7 @@ pub fn keyless_snapshot(store: &Store, has_functions: bool) -> Vec<u8> {
     let (live, mut bytes) = (store.configuration.current(), Vec::new());
     let mut writer = RdbWriter::begin(&mut bytes, &describe(store, &live.config.names.advertised_version));
     if has_functions {
-        writer.catalog(&mut bytes, &encode_catalog(&store.indexes.roster().catalog));
+        writer.catalog(&mut bytes, &encode_catalog(&store.indexes.index_set().catalog));
     }
     for library in store.scripting.libraries().all().filter(|_| has_functions) {
         writer.library(&mut bytes, &library.source);

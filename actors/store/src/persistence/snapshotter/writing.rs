@@ -12,7 +12,7 @@ use crate::persistence::Store;
 use crate::shard::Suspension;
 use crate::shard::snapshot::{PIECE, SnapshotVisitor};
 use simurgh_kernel::interruption::unless;
-use simurgh_kernel::rehearsal::testify;
+use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::aof::manifest::temporary_name;
@@ -95,7 +95,7 @@ async fn save(store: &Arc<Store>, begun: &PendingSnapshot, held: Option<&mut Sus
         let _ = store.disk.unlink(&temporary).await;
         return renamed;
     }
-    testify(|| DiskFact::Replaced(name.clone()));
+    report_fact(|| DiskFact::Replaced(name.clone()));
     // A FLUSHALL after the cut cancels the plan under this lock.
     store.snapshots.unsaved_flush.lock().take_if(|_| !plan.is_cancelled());
     Ok(())

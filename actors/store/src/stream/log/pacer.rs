@@ -16,13 +16,13 @@ const MISSES_MAX: u32 = 8;
 
 impl AofLog {
     /// Notes whether the cores wait for processors.
-    pub fn set_crowded(&self, is_crowded: bool) {
-        self.is_crowded.store(is_crowded, Relaxed);
+    pub fn set_short_of_processors(&self, is_short_of_processors: bool) {
+        self.is_short_of_processors.store(is_short_of_processors, Relaxed);
     }
 
     /// Whether batches wait for the commit of the one before.
     pub fn is_paced(&self) -> bool {
-        self.is_crowded.load(Relaxed) && self.waits_for_quorum()
+        self.is_short_of_processors.load(Relaxed) && self.waits_for_quorum()
     }
 }
 

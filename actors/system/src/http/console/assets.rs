@@ -29,7 +29,7 @@ const FILES: &[(&str, &[u8])] = embed![
     "indexes/query.js",
     "indexes/schema.js",
     "keys/address.js",
-    "keys/census.js",
+    "keys/tally.js",
     "keys/collection.js",
     "keys/deletion.js",
     "keys/detail.js",

@@ -97,7 +97,7 @@ impl NodeImage {
         let mut held = store.shards.suspend().await;
         held.send(ShardMessage::Load(std::mem::take(&mut self.shards)));
         store.scripting.take_from(&self.store.scripting);
-        store.indexes.install(self.store.indexes.roster().catalog.clone());
+        store.indexes.install(self.store.indexes.index_set().catalog.clone());
         store.replication.take_local_expiries(&self.store.replication);
         store.memory.inherit_startup(&self.store.memory);
         store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);

@@ -1,13 +1,13 @@
 //! What keeps a cluster from serving all its keys, and what a recovery does about it.
 
-use super::census::{Census, FoundNode};
+use super::participants::{FoundNode, Participants};
 use crate::cluster::chart::Chart;
 use crate::cluster::figures::{counted, ranges_text};
 use simurgh_protocol::SlotSet;
 use std::collections::BTreeMap;
 
 pub struct RecoveryPlan<'a> {
-    census: &'a Census,
+    participants: &'a Participants,
     /// The nodes that hear no majority.
     pub outsiders: Vec<&'a FoundNode>,
     /// The node with the most data of each group that has no primary.
@@ -18,9 +18,9 @@ pub struct RecoveryPlan<'a> {
 
 impl<'a> RecoveryPlan<'a> {
     /// The `chart` also knows of nodes that run although the tool does not reach them.
-    pub fn of(census: &'a Census, chart: Option<&Chart>) -> Self {
+    pub fn of(participants: &'a Participants, chart: Option<&Chart>) -> Self {
         let mut groups = BTreeMap::<&str, Vec<&FoundNode>>::new();
-        for node in census.nodes.iter().filter(|node| !node.inventory.is_arbiter) {
+        for node in participants.nodes.iter().filter(|node| !node.inventory.is_arbiter) {
             groups.entry(&node.inventory.group).or_default().push(node);
         }
         let (mut unserved, mut orphaned) = (Vec::new(), SlotSet::all());
@@ -35,18 +35,18 @@ impl<'a> RecoveryPlan<'a> {
         let running =
             chart.iter().flat_map(|chart| &chart.groups).filter(|it| it.nodes().any(|node| node.health != "fail"));
         let orphaned = running.fold(orphaned, |rest, group| rest.without(&group.slots));
-        let outsiders = census.nodes.iter().filter(|node| !node.inventory.hears_majority()).collect();
-        Self { census, outsiders, unserved, orphaned }
+        let outsiders = participants.nodes.iter().filter(|node| !node.inventory.hears_majority()).collect();
+        Self { participants, outsiders, unserved, orphaned }
     }
 
     /// A sentence or two for each step. There is none if all is well.
     pub fn steps(&self) -> Vec<String> {
         let mut steps = Vec::new();
-        if self.outsiders.len() == self.census.nodes.len() {
+        if self.outsiders.len() == self.participants.nodes.len() {
             steps.push(format!(
                 "The nodes above meet at these addresses. If they are no majority, they go on with the map of {}. Other nodes must \
                  not be running elsewhere: until they meet these again they may serve too, and their writes are lost.",
-                self.census.newest().address
+                self.participants.newest().address
             ));
         } else {
             steps.extend(
@@ -69,7 +69,7 @@ impl<'a> RecoveryPlan<'a> {
             ));
         }
         let holders =
-            self.census.nodes.iter().filter(|node| node.inventory.takes_writes && node.inventory.stray_keys > 0);
+            self.participants.nodes.iter().filter(|node| node.inventory.takes_writes && node.inventory.stray_keys > 0);
         for FoundNode { address, inventory } in holders {
             steps.push(format!(
                 "{} of {address} lie outside its slots, in {}.",

@@ -2,7 +2,7 @@
 //!
 //! No client can change such keys, so a snapshot has them as they are. They are deleted only once their owners have committed them.
 
-use super::census::{Census, FoundNode};
+use super::participants::{FoundNode, Participants};
 use crate::cluster::audit::shortage;
 use crate::cluster::chart::{Chart, ChartGroup};
 use crate::cluster::figures::counted;
@@ -21,9 +21,9 @@ use simurgh_protocol::{HashSlot, SlotSet};
 use simurgh_storage::rdb::read::RawItem;
 use std::io::Write;
 
-pub async fn move_all(access: &GroupAccess, census: &Census, out: &mut dyn Write) -> Result<()> {
-    let agreed = async || -> Result<Census> {
-        let now = census.take_again(access).await?;
+pub async fn move_all(access: &GroupAccess, participants: &Participants, out: &mut dyn Write) -> Result<()> {
+    let agreed = async || -> Result<Participants> {
+        let now = participants.take_again(access).await?;
         let index = now.newest().inventory.map_index;
         ensure!(now.nodes.iter().all(|node| node.inventory.map_index == index), "their maps differ");
         Ok(now)

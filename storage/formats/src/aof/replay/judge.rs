@@ -3,7 +3,7 @@
 use super::{AofDamage, Replay, ReplayProgress, Sealed};
 use crate::aof::tail::{SealSearch, missing_sector, unfinished_sector};
 use crate::aof::verdict::{AofEnd, DamageReason, ReplayError, TruncatedTail};
-use crate::aof::{mark, room, seal};
+use crate::aof::{mark, preallocation, seal};
 
 /// Whether the tail of a file is what another server appended to ours, and no group that lost sectors: it begins with SELECT, as Redis does
 /// after each start, and its last record is whole, where a group of ours would have its seal. What it holds counts, zeros or not.
@@ -104,7 +104,7 @@ impl Replay {
         if !line.starts_with(b"#")
             || seal::is_cut_timestamp(line)
             || mark::is_cut_mark(line)
-            || self.room.is_some() && room::is_cut_line(line)
+            || self.room.is_some() && preallocation::is_cut_line(line)
         {
             return true;
         }

@@ -5,7 +5,7 @@ use crate::aof::record::encode;
 use proptest::prelude::*;
 
 mod marks;
-mod room;
+mod preallocation;
 
 /// Records as they are compared: database, in a transaction, words.
 type ReplayedRecords = Vec<(u32, bool, Vec<Vec<u8>>)>;

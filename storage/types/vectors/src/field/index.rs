@@ -108,7 +108,7 @@ impl FieldIndex {
     /// The number of vectors that wait to be linked. Under FLAT it is 0.
     #[must_use]
     pub fn pending(&self) -> usize {
-        if self.algorithm == Algorithm::Flat { 0 } else { (self.store.first_stray() - self.linked()) as usize }
+        if self.algorithm == Algorithm::Flat { 0 } else { (self.store.first_degenerate() - self.linked()) as usize }
     }
 
     /// Whether a document has a vector.
@@ -161,7 +161,7 @@ impl FieldIndex {
         }
         self.free_unlinked(old_places);
         for (row, owner) in added {
-            self.store.add(row.row(), owner, self.is_stray(row.row()));
+            self.store.add(row.row(), owner, self.is_degenerate(row.row()));
         }
     }
 
@@ -189,15 +189,15 @@ impl FieldIndex {
         existed
     }
 
-    /// Checks that each vector is pending, linked or a stray, that links are mutual, and that the bytes equal a recount.
+    /// Checks that each vector is pending, linked or degenerate, that links are mutual, and that the bytes equal a recount.
     ///
     /// The error names the first fault. It takes as long as comparing each vector with its neighbours.
     pub fn audit(&self) -> Result<(), &'static str> {
         self.store.audit()?;
-        require(self.linked() <= self.store.first_stray(), "a node has no vector")?;
+        require(self.linked() <= self.store.first_degenerate(), "a node has no vector")?;
         for place in 0..self.store.len() {
-            let is_among_strays = place >= self.store.first_stray();
-            require(self.is_stray(self.store.row(place)) == is_among_strays, "a vector is in the wrong part")?;
+            let is_among_degenerate = place >= self.store.first_degenerate();
+            require(self.is_degenerate(self.store.row(place)) == is_among_degenerate, "a vector is in the wrong part")?;
         }
         self.graph.audit(&Distances::new(self.layout, &self.store))
     }
@@ -211,7 +211,7 @@ impl FieldIndex {
         self.layout.vector_bytes(self.store.row(place))
     }
 
-    fn is_stray(&self, row: Row<'_>) -> bool {
+    fn is_degenerate(&self, row: Row<'_>) -> bool {
         self.algorithm != Algorithm::Flat && !self.layout.between(row, row).is_finite()
     }
 

@@ -22,7 +22,7 @@
 //!
 //! * A new vector is *pending*, and queries compare it exactly until [`FieldIndex::link_some`] makes it a node of the graph. A removed
 //!   node still leads searches to others until that function mends its neighbours.
-//! * A vector without finite distances, such as one of zeros under COSINE, is a *stray*. It would mislead searches, so it is never
+//! * A vector without finite distances, such as one of zeros under COSINE, is *degenerate*. It would mislead searches, so it is never
 //!   linked. Queries compare it exactly if it can be among their hits.
 //! * A graph of long `FLOAT32` vectors is built and walked by estimates that read half of each vector. Hits get their exact distances.
 //! * Work is counted in *steps* of about 30 ns.

@@ -294,10 +294,10 @@ impl<'a> Search<'a> {
     /// Scans the places from `start` on, and returns the first `count` hits with their ties.
     fn finish(mut self, mut found: Found, start: Place, count: usize) -> Result<Vec<Hit>, Stopped> {
         let store = &self.index.store;
-        self.scan(&mut found, start..store.first_stray())?;
-        // Only a dot product can put a stray before a finite distance.
+        self.scan(&mut found, start..store.first_degenerate())?;
+        // Only a dot product can put a degenerate vector before a finite distance.
         if self.index.format().metric() == Metric::InnerProduct || found.best.admits(rank_of(f64::INFINITY)) {
-            self.scan(&mut found, store.first_stray()..store.len())?;
+            self.scan(&mut found, store.first_degenerate()..store.len())?;
         }
         self.report()?;
         Ok(found.best.into_hits(count))

@@ -1,7 +1,7 @@
 //! The vectors of a field in their places, and the documents that own them.
 //!
 //! Places are numbered without gaps. The nodes of the graph come first, with their own numbers, then the pending vectors, then the
-//! strays.
+//! degenerate vectors.
 
 use super::row_table::{Row, RowTable};
 use super::table::Table;
@@ -75,7 +75,7 @@ pub struct Store {
     list_bytes: usize,
     /// The places without an owner, which wait for mending.
     removed: NumberSet,
-    first_stray: Place,
+    first_degenerate: Place,
 }
 
 impl Store {
@@ -87,7 +87,7 @@ impl Store {
             documents: Radix::default(),
             list_bytes: 0,
             removed: NumberSet::default(),
-            first_stray: 0,
+            first_degenerate: 0,
         }
     }
 
@@ -99,8 +99,8 @@ impl Store {
         self.documents.len()
     }
 
-    pub fn first_stray(&self) -> Place {
-        self.first_stray
+    pub fn first_degenerate(&self) -> Place {
+        self.first_degenerate
     }
 
     pub fn removed(&self) -> &NumberSet {
@@ -167,14 +167,14 @@ impl Store {
         }
     }
 
-    /// Adds a pending vector or a stray.
-    pub fn add(&mut self, row: Row<'_>, owner: Owner, is_stray: bool) {
+    /// Adds a pending or degenerate vector.
+    pub fn add(&mut self, row: Row<'_>, owner: Owner, is_degenerate: bool) {
         let place = self.len();
         self.rows.push(row);
         self.own(place, Some(owner));
-        if !is_stray {
-            self.swap(place, self.first_stray);
-            self.first_stray += 1;
+        if !is_degenerate {
+            self.swap(place, self.first_degenerate);
+            self.first_degenerate += 1;
         }
     }
 
@@ -189,10 +189,10 @@ impl Store {
 
     /// Frees the place of a removed vector that is no node. Only later places change.
     pub fn free(&mut self, mut gap: Place) {
-        if gap < self.first_stray {
-            self.first_stray -= 1;
-            self.copy(self.first_stray, gap);
-            gap = self.first_stray;
+        if gap < self.first_degenerate {
+            self.first_degenerate -= 1;
+            self.copy(self.first_degenerate, gap);
+            gap = self.first_degenerate;
         }
         let last = self.len() - 1;
         self.copy(last, gap);

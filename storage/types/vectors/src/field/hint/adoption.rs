@@ -273,6 +273,6 @@ fn record_at(hint: &[u8], start: usize) -> Record<'_> {
 fn pending_place(index: &FieldIndex, record: &Record<'_>, document_of: DocumentOf<'_>) -> Option<Place> {
     let document = (record.ordinal != NO_ORDINAL).then(|| document_of(record.name))??;
     let place = *index.store.places(document).get(record.ordinal as usize)?;
-    let is_pending = (index.linked()..index.store.first_stray()).contains(&place);
+    let is_pending = (index.linked()..index.store.first_degenerate()).contains(&place);
     (is_pending && xxh3_64(&index.vector_bytes(place)) == record.checksum).then_some(place)
 }

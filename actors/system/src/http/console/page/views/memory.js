@@ -2,7 +2,7 @@
 
 import { fromText, toLine } from "../client/bytes.js";
 import { enterDatabase, keyLink } from "../keys/address.js";
-import { Census } from "../keys/census.js";
+import { KeyTally } from "../keys/tally.js";
 import { KeySample } from "../keys/sample.js";
 import { button, el, fill, form, searchBox } from "../ui/dom.js";
 import { compact, count, counted, size } from "../ui/format.js";
@@ -30,17 +30,17 @@ function totals(context) {
   );
 }
 
-/** @param {Census} census @param {number} scale how many keys one measured key stands for @param {number} database */
-function breakdown(census, scale, database) {
-  if (census.keys === 0) return el("div", "card", empty(census.isComplete ? "No keys" : "No keys found so far"));
-  const suffix = census.isComplete ? "" : scale > 1 ? " (estimate)" : " (so far)";
+/** @param {KeyTally} tally @param {number} scale how many keys one measured key stands for @param {number} database */
+function breakdown(tally, scale, database) {
+  if (tally.keys === 0) return el("div", "card", empty(tally.isComplete ? "No keys" : "No keys found so far"));
+  const suffix = tally.isComplete ? "" : scale > 1 ? " (estimate)" : " (so far)";
   const amounts = [
     numeric("Keys", "keys", (keys) => (scale > 1 ? `≈ ${compact(scale * keys)}` : count(keys))),
     numeric("Memory", "bytes", (bytes) => (scale > 1 ? `≈ ${size(scale * bytes)}` : size(bytes))),
-    column("Share", ({ bytes }) => bar(bytes / census.bytes), "number"),
+    column("Share", ({ bytes }) => bar(bytes / tally.bytes), "number"),
   ];
 
-  /** @param {string} title @param {Census["types"]} groups @param {(name: string) => Node} label */
+  /** @param {string} title @param {KeyTally["types"]} groups @param {(name: string) => Node} label */
   function grouped(title, groups, label) {
     const table = new Table([column(title, ({ name }) => label(name), "main"), ...amounts], null, 20);
     return card(
@@ -56,19 +56,19 @@ function breakdown(census, scale, database) {
     column("Key", ({ key }) => keyLink(database, key), "main"),
     column("Type", ({ type }) => badge(type)),
     numeric("Memory", "bytes", size),
-    column("Share", ({ bytes }) => bar(bytes / (scale * census.bytes)), "number"),
+    column("Share", ({ bytes }) => bar(bytes / (scale * tally.bytes)), "number"),
   ]);
   const groups = el(
     "div",
     "columns",
-    grouped("Type", census.types, badge),
-    grouped("Prefix", census.prefixes, prefixLink),
+    grouped("Type", tally.types, badge),
+    grouped("Prefix", tally.prefixes, prefixLink),
   );
   return el(
     "div",
     "stack",
     groups,
-    card(`Largest keys${suffix.replace("estimate", "sample")}`, largest.show(census.largest)),
+    card(`Largest keys${suffix.replace("estimate", "sample")}`, largest.show(tally.largest)),
   );
 }
 
@@ -79,7 +79,7 @@ const prefixAddress = (database, prefix) => `#memory?db=${database}&prefix=${enc
 class MemoryReport {
   #status = el("p", "note grow");
   #control = button("Stop", () => this.#onControl());
-  /** The last sample and its figures. @type {{ census: Census, sample: KeySample } | null} */
+  /** The last sample and its figures. @type {{ tally: KeyTally, sample: KeySample } | null} */
   #estimate = null;
   #isReading = false;
   #full;
@@ -89,7 +89,7 @@ class MemoryReport {
   /** @param {ViewContext} context @param {string} prefix */
   constructor(context, prefix) {
     this.#session = context.session;
-    this.#full = new Census(prefix);
+    this.#full = new KeyTally(prefix);
     this.#panel = new Panel(context);
     this.elements = [el("div", "tools", this.#status, this.#control), this.#panel.element];
     this.#load((signal) => this.#begin(signal));
@@ -109,30 +109,30 @@ class MemoryReport {
         await read(signal);
       } catch (error) {
         // A cursor does not outlive a restart of the server.
-        if (!signal.aborted) this.#full = new Census(this.#full.prefix);
+        if (!signal.aborted) this.#full = new KeyTally(this.#full.prefix);
         throw error;
       } finally {
         if (!signal.aborted) this.#finish();
       }
-      const { census = this.#full, sample = undefined } = this.#estimate ?? {};
-      return breakdown(census, sample?.scale ?? 1, this.#session.database);
+      const { tally = this.#full, sample = undefined } = this.#estimate ?? {};
+      return breakdown(tally, sample?.scale ?? 1, this.#session.database);
     });
   }
 
   /** @param {AbortSignal} signal */
   async #begin(signal) {
     const { prefix } = this.#full;
-    this.#full = new Census(prefix);
+    this.#full = new KeyTally(prefix);
     this.#estimate = null;
     const total = await this.#session.call("DBSIZE");
     if (total <= MEASURED_KEYS) return this.#scan(signal);
-    const [census, sample] = [new Census(prefix), new KeySample(total)];
+    const [tally, sample] = [new KeyTally(prefix), new KeySample(total)];
     while (this.#isReading && sample.draws < SAMPLE_DRAWS) {
       fill(this.#status, `Sampling: ${counted(sample.size, "key")} so far…`);
-      await census.measure(this.#session, await sample.draw(this.#session, signal), signal);
+      await tally.measure(this.#session, await sample.draw(this.#session, signal), signal);
     }
-    this.#estimate = { census, sample };
-    if (sample.scale * census.keys <= MEASURED_KEYS && total <= SEARCHED_KEYS) await this.#scan(signal);
+    this.#estimate = { tally, sample };
+    if (sample.scale * tally.keys <= MEASURED_KEYS && total <= SEARCHED_KEYS) await this.#scan(signal);
   }
 
   /** Goes on where the last scan was stopped. @param {AbortSignal} signal */
@@ -152,8 +152,8 @@ class MemoryReport {
       const extent = isComplete ? "Full scan of" : "Stopped after";
       return fill(this.#status, (isComplete || keys > 0) && `${extent} ${counted(keys, "key")}: ${size(bytes)}.`);
     }
-    const { census, sample } = this.#estimate;
-    const whole = `About ${size(sample.scale * census.bytes)} in ${compact(sample.scale * census.keys)} keys`;
+    const { tally, sample } = this.#estimate;
+    const whole = `About ${size(sample.scale * tally.bytes)} in ${compact(sample.scale * tally.keys)} keys`;
     const source = `scaled from a random sample of ${count(sample.size)} of ${counted(sample.total, "key")}`;
     fill(this.#status, `${whole}, ${source}. A rare large key can be missed, or count too much.`);
   }

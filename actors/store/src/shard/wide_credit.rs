@@ -16,11 +16,11 @@ const DEBT_NS_MAX: i64 = 200_000;
 /// The time that is left for the holds of whole batches. Two cores may lose an update, which only shifts the estimate.
 #[derive(Debug, Default)]
 #[repr(align(64))]
-pub struct Crowd {
+pub struct WideCredit {
     credit_ns: AtomicI64,
 }
 
-impl Crowd {
+impl WideCredit {
     pub fn allows_whole_batch(&self) -> bool {
         self.credit_ns.load(Relaxed) >= 0
     }
@@ -28,7 +28,7 @@ impl Crowd {
     /// Counts a hold that followed a wait: the shards that its first request `needed`, those that it `held`, and its time.
     pub fn note_hold(&self, needed: ShardSet, held: ShardSet, nanos: u64) {
         let nanos = nanos.min(CREDIT_NS_MAX as u64) as i64;
-        let change = if needed.has(ShardSet::GATE_INDEX) || needed.count() >= MANY_SHARDS {
+        let change = if needed.has(ShardSet::SCRIPT_LOCK_INDEX) || needed.count() >= MANY_SHARDS {
             nanos * CREDIT_FACTOR
         } else if held != needed {
             -nanos
@@ -46,13 +46,13 @@ mod tests {
 
     #[test]
     fn holds_of_whole_batches_last_only_as_long_as_wide_requests_come() {
-        let crowd = Crowd::default();
+        let wide_credit = WideCredit::default();
         let one = ShardSet::one(0);
         let all = ShardSet::below(64);
-        crowd.note_hold(one, all, 1000);
-        crowd.note_hold(one, one, 1_000_000);
-        assert!(!crowd.allows_whole_batch());
-        crowd.note_hold(all, all, 1000);
-        assert!(crowd.allows_whole_batch());
+        wide_credit.note_hold(one, all, 1000);
+        wide_credit.note_hold(one, one, 1_000_000);
+        assert!(!wide_credit.allows_whole_batch());
+        wide_credit.note_hold(all, all, 1000);
+        assert!(wide_credit.allows_whole_batch());
     }
 }

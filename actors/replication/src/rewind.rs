@@ -10,7 +10,7 @@ use super::receive_snapshot::{DataOrigin, replace_data};
 use super::{CORE, LinkError};
 use simurgh_cluster::group::LinkReader;
 use simurgh_cluster::replication::{CommandSplitter, PeerError};
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{sim_hooks, time};
 use simurgh_node::Node;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::encode_command;
@@ -46,7 +46,7 @@ pub(super) async fn ask_for_fork(link: &mut PrimaryLink<'_>) -> Result<Option<Fo
 }
 
 /// All that a member needs from its primary to cut its log back.
-pub(super) struct CutBack {
+pub(super) struct Rewound {
     fork: Fork,
     ancestry: Ancestry,
     /// An epoch begins with a SELECT, which has these bytes and this database.
@@ -54,7 +54,7 @@ pub(super) struct CutBack {
     database: u32,
 }
 
-impl CutBack {
+impl Rewound {
     /// Reads the first record on a link that continues from the fork.
     pub async fn read(link: &mut PrimaryLink<'_>, fork: Fork) -> Result<Self, LinkError> {
         let mut reader = LinkReader::default();
@@ -115,9 +115,9 @@ impl CutBack {
         let before_cut = [store.stream.bytes_before(self.fork), self.select].concat();
         replace_data(node, epoch, loaded, Some(origin)).await?;
         store.stream.keep_before_cut(before_cut);
-        sometimes!(LogCutBack);
+        sometimes!(LogRewound);
         store.stats.group_log_cuts.add(1);
-        rehearsal::testify(|| GroupFact::CutBack {
+        sim_hooks::report_fact(|| GroupFact::Rewound {
             from: before.place(),
             fork: offset,
             to: store.stream.head().place(),

@@ -1,4 +1,4 @@
-//! Hooks for the simulator: a node *testifies* facts to judges, and says where it takes time or may be preempted.
+//! Hooks for the simulator: a node reports facts to judges, and says where it takes time or may be preempted.
 //!
 //! The planted mistakes are in [`simurgh_protocol::mistakes`], and the marks in [`simurgh_protocol::marks`].
 
@@ -46,7 +46,7 @@ mod mode {
 
     /// Does nothing outside the simulator.
     #[inline(always)]
-    pub fn testify<T: 'static>(_fact: impl FnOnce() -> T) {}
+    pub fn report_fact<T: 'static>(_fact: impl FnOnce() -> T) {}
 }
 
 #[cfg(madsim)]
@@ -71,12 +71,12 @@ mod mode {
     }
 
     /// Shows the timeline's judges a fact, at the moment at which it becomes true.
-    pub fn testify<T: 'static>(fact: impl FnOnce() -> T) {
+    pub fn report_fact<T: 'static>(fact: impl FnOnce() -> T) {
         let fact = fact();
         without_stops(|| JUDGES.with_borrow_mut(|judges| judges.iter_mut().for_each(|judge| judge(&fact))));
     }
 
-    /// Adds a judge of [`testify`]. For the simulator alone.
+    /// Adds a judge of [`report_fact`]. For the simulator alone.
     pub fn add_judge(judge: impl FnMut(&dyn Any) + 'static) {
         JUDGES.with_borrow_mut(|judges| judges.push(Box::new(judge)));
     }

@@ -21,7 +21,7 @@ function addTo(groups, name, bytes) {
   groups.set(name, group);
 }
 
-export class Census {
+export class KeyTally {
   keys = 0;
   bytes = 0;
   isComplete = false;

@@ -7,10 +7,10 @@ use std::task::{Context, Poll, Waker};
 
 /// Closed until the data is loaded, and while an [`AcceptPause`] exists.
 #[derive(Debug, Default)]
-pub struct AcceptGate(Lock<GateState>);
+pub struct AcceptSwitch(Lock<SwitchState>);
 
 #[derive(Debug, Default)]
-struct GateState {
+struct SwitchState {
     has_data: bool,
     pauses: usize,
     listeners: Vec<Waker>,
@@ -19,10 +19,10 @@ struct GateState {
 /// Keeps new connections in the queues of the service manager's sockets until it is dropped.
 #[derive(Debug)]
 #[must_use = "connections wait only while this exists"]
-pub struct AcceptPause(Arc<AcceptGate>);
+pub struct AcceptPause(Arc<AcceptSwitch>);
 
-impl AcceptGate {
-    fn change(&self, change: impl FnOnce(&mut GateState)) {
+impl AcceptSwitch {
+    fn change(&self, change: impl FnOnce(&mut SwitchState)) {
         let mut state = self.0.lock();
         change(&mut state);
         state.listeners.drain(..).for_each(Waker::wake);

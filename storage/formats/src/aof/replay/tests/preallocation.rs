@@ -1,13 +1,13 @@
 //! Tests of preallocated room: truncated, corrupted, partly overwritten, and appended to by another server.
 
 use super::*;
-use crate::aof::room;
+use crate::aof::preallocation;
 
 #[test]
 fn room_at_the_end_is_no_part_of_the_log() {
     let mut sample = sample(Some(1));
     let length = sample.bytes.len();
-    let room = room::lay_out(&mut sample.bytes, 0, 0, true);
+    let room = preallocation::lay_out(&mut sample.bytes, 0, 0, true);
     assert_eq!(room, sample.bytes.len() - length);
     for chunk in [1, 7, 64, 100_000] {
         for load_truncated in [true, false] {
@@ -34,7 +34,7 @@ fn d2_a_group_torn_in_its_room_is_cut() {
     for size in [100, 700, 3000] {
         let mut sample = sample(Some(1));
         let length = sample.bytes.len();
-        room::lay_out(&mut sample.bytes, 0, 0, true);
+        preallocation::lay_out(&mut sample.bytes, 0, 0, true);
         let mut group = Vec::new();
         for value in [&[b'v'; 50][..], &vec![b'w'; size], b"last"] {
             encode(&mut group, [&b"SET"[..], b"torn", value]);
@@ -66,7 +66,7 @@ fn d2_a_group_torn_in_its_room_is_cut() {
 #[test]
 fn another_server_may_append_after_our_room() {
     let mut sample = sample(Some(1));
-    room::lay_out(&mut sample.bytes, 0, 0, true);
+    preallocation::lay_out(&mut sample.bytes, 0, 0, true);
     encode(&mut sample.bytes, [&b"SELECT"[..], b"0"]);
     encode(&mut sample.bytes, [&b"SET"[..], b"from", b"redis"]);
     let (seen, end) = read(&sample.bytes);
@@ -87,7 +87,7 @@ fn another_server_may_append_after_our_room() {
     // A part of a record behind it is a torn tail.
     let mut torn = super::sample(Some(1)).bytes;
     let length = torn.len() as u64;
-    room::lay_out(&mut torn, 0, 0, true);
+    preallocation::lay_out(&mut torn, 0, 0, true);
     torn.extend_from_slice(b"*2\r\n$6\r\nSEL");
     let end = read(&torn).1.unwrap();
     assert_eq!((end.keep, end.cut.is_some()), (length, true));

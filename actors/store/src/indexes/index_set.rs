@@ -133,14 +133,14 @@ impl Life {
     }
 }
 
-/// An index of a roster.
+/// An index of an index set.
 #[derive(Clone, Debug)]
 pub struct Member {
     pub definition: Arc<Definition>,
     pub life: Arc<Life>,
 }
 
-/// Which indexes of the old roster go on in a new one.
+/// Which indexes of the old index set go on in a new one.
 #[derive(Clone, Copy)]
 pub(super) enum Renewal<'a> {
     /// Those whose definition is the same. With `true`, the database is so small that a build is brief.
@@ -170,7 +170,7 @@ impl KeyReader {
 
 /// A catalog with the life of each index.
 #[derive(Debug, Default)]
-pub struct Roster {
+pub struct IndexSet {
     pub catalog: Catalog,
     /// In the order of their names.
     pub members: Vec<Member>,
@@ -186,8 +186,8 @@ pub struct Roster {
     pub(super) has_recursive_paths: bool,
 }
 
-impl Roster {
-    /// The roster that follows this one. The lives that it does not take over end.
+impl IndexSet {
+    /// The index set that follows this one. The lives that it does not take over end.
     pub(super) fn succeed(&self, catalog: Catalog, renewal: Renewal<'_>) -> Self {
         let mut next = Self { catalog, ..Self::default() };
         for definition in next.catalog.clone().definitions().cloned() {
@@ -247,7 +247,7 @@ impl Roster {
         self.place_by_name(name).map(|place| &self.members[place])
     }
 
-    /// Whether the index of another roster's member has not been dropped, in whichever life it is.
+    /// Whether the index of another index set's member has not been dropped, in whichever life it is.
     pub fn has_index_of(&self, member: &Member) -> bool {
         self.named(member.definition.name()).is_some_and(|own| Arc::ptr_eq(&own.life.lineage, &member.life.lineage))
     }
@@ -261,7 +261,7 @@ impl Roster {
         self.place_by_name(self.catalog.resolve(name)?.name())
     }
 
-    /// The place of another roster's member, if its life goes on in this one.
+    /// The place of another index set's member, if its life goes on in this one.
     pub fn place_of(&self, member: &Member) -> Option<usize> {
         self.place_by_name(member.definition.name())
             .filter(|place| Arc::ptr_eq(&self.members[*place].life, &member.life))
@@ -282,7 +282,7 @@ impl Roster {
     }
 }
 
-impl Coverage for Roster {
+impl Coverage for IndexSet {
     fn covers(&self, key: &[u8]) -> bool {
         self.covering(key).next().is_some()
     }

@@ -34,17 +34,17 @@ impl FoundNode {
     }
 }
 
-pub struct Census {
+pub struct Participants {
     /// There is at least one. All have a map of the same cluster.
     pub nodes: Vec<FoundNode>,
     /// Why other addresses take no part.
     left_out: Vec<String>,
 }
 
-impl Census {
+impl Participants {
     /// Asks at these addresses, and at those that the nodes know. The cluster is that of the first node with a map.
     pub async fn take(access: &GroupAccess, mut addresses: Vec<HostPort>) -> Result<Self> {
-        let (mut census, mut asked) = (Self { nodes: Vec::new(), left_out: Vec::new() }, 0);
+        let (mut participants, mut asked) = (Self { nodes: Vec::new(), left_out: Vec::new() }, 0);
         while asked < addresses.len() {
             let round = addresses[asked..].iter().map(|address| FoundNode::ask(access, address));
             let answers = all_of(round).await;
@@ -57,16 +57,18 @@ impl Census {
                         "{refusal}. Nothing was changed, because its data cannot be judged. Run the command once it can"
                     );
                 }
-                let known = answer.and_then(|(node, known)| census.add(node).map(|()| known));
-                for address in known.map_err(|error| census.left_out.push(format!("{error:#}"))).unwrap_or_default() {
+                let known = answer.and_then(|(node, known)| participants.add(node).map(|()| known));
+                for address in
+                    known.map_err(|error| participants.left_out.push(format!("{error:#}"))).unwrap_or_default()
+                {
                     if !addresses.contains(&address) {
                         addresses.push(address);
                     }
                 }
             }
         }
-        ensure!(!census.nodes.is_empty(), "no node can take part: {}", census.left_out.join("; "));
-        Ok(census)
+        ensure!(!participants.nodes.is_empty(), "no node can take part: {}", participants.left_out.join("; "));
+        Ok(participants)
     }
 
     fn add(&mut self, node: FoundNode) -> Result<()> {
@@ -90,7 +92,7 @@ impl Census {
 
     /// The node with the newest map.
     pub fn newest(&self) -> &FoundNode {
-        self.nodes.iter().max_by_key(|node| node.inventory.map_index).expect("a census has a node")
+        self.nodes.iter().max_by_key(|node| node.inventory.map_index).expect("a node takes part")
     }
 
     /// Fails while no node hears a majority.

@@ -5,19 +5,19 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-const GRACE_NS: u64 = 250_000_000;
+const WINDOW_NS: u64 = 250_000_000;
 const OVER: u64 = 0;
-/// The time runs from the next reading, because a pass of eviction may be longer than the grace.
+/// The time runs from the next reading, because a pass of eviction may be longer than the window.
 const ASKED: u64 = u64::MAX;
 
 /// While it lasts, the memory outside the keyspace counts with at most its earlier size.
 #[derive(Debug, Default)]
-pub struct Grace {
+pub struct DeliveryWindow {
     ends_at_ns: AtomicU64,
 }
 
-impl Grace {
-    /// Begins a grace. One that is under way is not extended, so the limit also holds while eviction never pauses.
+impl DeliveryWindow {
+    /// Begins a window. One that is under way is not extended, so the limit also holds while eviction never pauses.
     pub fn ask(&self) {
         if self.ends_at_ns.load(Relaxed) == OVER {
             self.ends_at_ns.store(ASKED, Relaxed);
@@ -28,11 +28,11 @@ impl Grace {
         self.ends_at_ns.store(OVER, Relaxed);
     }
 
-    /// Whether a reading at this time falls into a grace.
+    /// Whether a reading at this time falls into a window.
     pub(super) fn covers(&self, now_ns: u64) -> bool {
         let ends_at_ns = match self.ends_at_ns.load(Relaxed) {
             OVER => return false,
-            ASKED => now_ns + GRACE_NS,
+            ASKED => now_ns + WINDOW_NS,
             ends_at_ns if now_ns < ends_at_ns => return true,
             _ => OVER,
         };
@@ -46,12 +46,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_grace_ends_although_eviction_goes_on() {
-        let grace = Grace::default();
-        assert!(!grace.covers(1));
-        for (now_ns, is_covered) in [(5, true), (4 + GRACE_NS, true), (5 + GRACE_NS, false), (6 + GRACE_NS, true)] {
-            grace.ask();
-            assert_eq!(grace.covers(now_ns), is_covered, "{now_ns}");
+    fn a_window_ends_although_eviction_goes_on() {
+        let window = DeliveryWindow::default();
+        assert!(!window.covers(1));
+        for (now_ns, is_covered) in [(5, true), (4 + WINDOW_NS, true), (5 + WINDOW_NS, false), (6 + WINDOW_NS, true)] {
+            window.ask();
+            assert_eq!(window.covers(now_ns), is_covered, "{now_ns}");
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Reads preallocated room (`aof/room.rs`). Room at the end of a file is ignored; it becomes content once another
+//! Reads preallocated room (`aof/preallocation.rs`). Room at the end of a file is ignored; it becomes content once another
 //! server has appended after it.
 
 use super::{DamageReason, Replay, Sealed};
-use crate::aof::room::{self, RoomLine};
+use crate::aof::preallocation::{self, RoomLine};
 
 impl Sealed {
     /// Where the unverified tail begins: after the last seal, or after room that another server has appended to.
@@ -51,6 +51,6 @@ impl Replay {
     /// Where room begins that reaches to the end of the file.
     pub(super) fn room_at_end(&self) -> Option<u64> {
         let (begin, _) = self.room?;
-        room::is_cut_line(&self.buffer[self.scan..]).then_some(begin)
+        preallocation::is_cut_line(&self.buffer[self.scan..]).then_some(begin)
     }
 }

@@ -15,21 +15,21 @@ use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::io;
 
 /// A file that the manifest does not name.
-struct Stray {
+struct UnlistedFile {
     file: ManifestFile,
     may_hold_data: bool,
 }
 
 /// All such files of one `appendfilename`.
-pub(crate) struct Strays {
-    files: Vec<Stray>,
+pub(crate) struct UnlistedFiles {
+    files: Vec<UnlistedFile>,
     /// A new manifest was about to be written.
     is_announced: bool,
     /// A base was being written.
     has_partial_base: bool,
 }
 
-impl Strays {
+impl UnlistedFiles {
     /// Looks through the folder, which need not exist.
     pub async fn find(disk: &dyn Disk, place: &AofLocation, manifest: &Manifest) -> Result<Self, RecoveryError> {
         let names = match disk.list(&place.folder).await {
@@ -43,7 +43,7 @@ impl Strays {
             let front = disk.read_range(&path, 0, FRONT_BYTES).await.map_err(disk_error(&path))?;
             let is_start_line = matches!(seal::parse(&front), Annotation::Start(_));
             let is_empty = front.is_empty() || is_start_line || RdbAuxFields::read(&front).is_empty;
-            files.push(Stray { may_hold_data: !is_empty && !file.is_engine(), file });
+            files.push(UnlistedFile { may_hold_data: !is_empty && !file.is_engine(), file });
         }
         let has_partial_base = names.iter().any(|name| name.starts_with("temp-") && name.contains(".base."));
         Ok(Self {
@@ -55,12 +55,12 @@ impl Strays {
 
     /// Refuses files that are a data set of their own, newer than the manifest's. `folder` is for the message.
     pub fn check(&self, manifest: &Manifest, folder: String) -> Result<(), RecoveryError> {
-        let newer: Vec<&Stray> = self.files.iter().filter(|stray| is_newer(&stray.file, manifest)).collect();
-        let has_base = newer.iter().any(|stray| stray.file.kind == FileKind::Base);
-        if self.is_announced || !newer.iter().any(|stray| stray.may_hold_data) {
+        let newer: Vec<&UnlistedFile> = self.files.iter().filter(|found| is_newer(&found.file, manifest)).collect();
+        let has_base = newer.iter().any(|found| found.file.kind == FileKind::Base);
+        if self.is_announced || !newer.iter().any(|found| found.may_hold_data) {
             return Ok(());
         }
-        let files = newer.iter().map(|stray| stray.file.name.as_str()).collect::<Vec<_>>().join(", ");
+        let files = newer.iter().map(|found| found.file.name.as_str()).collect::<Vec<_>>().join(", ");
         if manifest.data_files().next().is_none() && (has_base || !self.has_partial_base) {
             return Err(RecoveryError::NoManifest { folder, files });
         }
@@ -68,7 +68,7 @@ impl Strays {
         // example, and the increment of a rewrite that followed a failed one has no records yet.
         let may_be_retry = manifest.increments().len() > 1;
         let is_continued =
-            |stray: &&Stray| stray.file.kind == FileKind::Increment && (stray.may_hold_data || !may_be_retry);
+            |found: &&UnlistedFile| found.file.kind == FileKind::Increment && (found.may_hold_data || !may_be_retry);
         if has_base && newer.iter().any(is_continued) {
             Err(RecoveryError::OldManifest { folder, files })
         } else {
@@ -82,7 +82,7 @@ impl Strays {
             return Ok(());
         }
         let suffix = free_suffix(disk, place).await?;
-        for Stray { file, may_hold_data } in &self.files {
+        for UnlistedFile { file, may_hold_data } in &self.files {
             let path = place.path(&file.name);
             if *may_hold_data {
                 let moved = move_aside(disk, place, &file.name, &suffix).await.map_err(disk_error(&path))?;
