@@ -84,7 +84,7 @@ pub struct IdentityFiles {
 
 impl Drop for IdentityFiles {
     fn drop(&mut self) {
-        pkcs8::der::zeroize::Zeroize::zeroize(&mut self.passphrase);
+        simurgh_protocol::secret::wipe(&mut self.passphrase);
     }
 }
 
