@@ -47,7 +47,7 @@ pub(super) struct StreamApplier {
     is_asked: bool,
     /// The offset of the last such request. WAITAOF may wait for it, so its sync is reported at once too.
     asked_offset: u64,
-    /// The last acknowledgement said 0, because the append-only file still had the data from before the full sync.
+    /// The last acknowledgement said 0, as while the append-only file has the data from before the full sync.
     is_withheld: bool,
     synced: Option<u64>,
     unsynced: VecDeque<StreamHead>,
@@ -251,10 +251,11 @@ impl StreamApplier {
 
     /// The acknowledgement to send now, if any. Like a reply, it waits for the append-only file.
     ///
-    /// Until that file has its base it says 0: the primary needs one to send the stream, but a crash would lose every write.
-    pub async fn acknowledgement(&mut self, is_due: bool) -> Option<Vec<u8>> {
+    /// Until that file has its base it says 0: the primary needs one to send the stream, but a crash would lose every write. It also
+    /// says 0 while the replica lacks a write that has failed.
+    pub async fn acknowledgement(&mut self, is_due: bool, lacks_write: bool) -> Option<Vec<u8>> {
         let is_awaited = self.awaited_sync().is_some();
-        let withholds = self.node.store.awaits_base();
+        let withholds = lacks_write || self.node.store.awaits_base();
         planted!(AckWithoutBase, let withholds = false);
         if !(self.note_syncs() && is_awaited || self.is_asked || is_due || self.is_withheld && !withholds) {
             return None;
@@ -267,7 +268,7 @@ impl StreamApplier {
             self.asked_offset = head.offset;
         }
         self.unsynced.truncate(UNSYNCED_MAX - 1);
-        self.unsynced.push_back(head);
+        self.unsynced.extend(Some(head).filter(|_| !lacks_write));
         self.note_syncs();
         let applied = if withholds { 0 } else { head.offset };
         Some(ReplicaReport { applied: Some(applied), synced: self.synced, round: None }.encode())

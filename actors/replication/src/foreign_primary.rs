@@ -89,13 +89,14 @@ impl ForeignPrimary<'_> {
     }
 
     /// Ends the link for a full sync, if a write of a primary of ours has failed here and the last such sync is long enough ago.
-    pub async fn repair_if_due(self) -> Result<(), LinkError> {
+    /// Otherwise returns whether such a sync is still to come.
+    pub async fn repair_if_due(self) -> Result<bool, LinkError> {
         let store = &self.node.store;
-        let is_due = |upstream: &Upstream| {
-            upstream.needs_repair && upstream.repaired_ns.is_none_or(|at| seconds_since(at) >= REPAIR_PAUSE_SECONDS)
-        };
-        if !store.replication.peers().upstream.as_ref().is_some_and(is_due) {
-            return Ok(());
+        let repair = store.replication.peers().upstream.as_ref().filter(|it| it.needs_repair).map(|it| it.repaired_ns);
+        match repair {
+            None => return Ok(false),
+            Some(Some(at)) if seconds_since(at) < REPAIR_PAUSE_SECONDS => return Ok(true),
+            Some(_) => {}
         }
         let _held = store.shards.suspend().await;
         check_epoch(self.node, self.epoch)?;

@@ -6,10 +6,28 @@
 use super::LinkError;
 use super::replica_link::ReplicaLink;
 use simurgh_cluster::replication::CommandSplitter;
+use simurgh_protocol::Args;
 
 /// The commands of Redis 8.8 that record a stream's producers and released entries.
 const NEWEST_STREAM_COMMANDS: [&str; 3] = ["XIDMPRECORD", "XCFGSET", "XNACK"];
 const KEPT_BYTES_MAX: usize = 1 << 20;
+
+/// Redis 8.8 records a producer within `XADD`, before the id, and a replica of ours passes that on unchanged.
+fn is_newest_command(args: &Args<'_>) -> bool {
+    if !args.is(0, "XADD") {
+        return NEWEST_STREAM_COMMANDS.iter().any(|name| args.is(0, name));
+    }
+    let mut at = 2;
+    loop {
+        if ["MAXLEN", "MINID", "LIMIT"].iter().any(|name| args.is(at, name)) {
+            at += if args.is(at + 1, "=") || args.is(at + 1, "~") { 3 } else { 2 };
+        } else if ["NOMKSTREAM", "KEEPREF", "DELREF", "ACKED"].iter().any(|name| args.is(at, name)) {
+            at += 1;
+        } else {
+            return args.is(at, "IDMP") || args.is(at, "IDMPAUTO");
+        }
+    }
+}
 
 /// Looks for those commands in the bytes that a link sends.
 #[derive(Default)]
@@ -24,7 +42,7 @@ impl StreamWatch {
         self.unfinished.extend_from_slice(bytes);
         let mut checked = 0;
         while let Some(commands) = self.splitter.split(&self.unfinished[checked..])? {
-            if commands.iter().any(|(args, _)| NEWEST_STREAM_COMMANDS.iter().any(|name| args.is(0, name))) {
+            if commands.iter().any(|(args, _)| is_newest_command(&args)) {
                 return Ok(true);
             }
             checked += commands.bytes.len();

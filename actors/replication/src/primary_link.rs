@@ -318,7 +318,7 @@ impl<'a> PrimaryLink<'a> {
         loop {
             let applied = self.apply_input(&mut splitter, &mut applier).await?;
             // Before the acknowledgement, so that WAIT does not count a write that has failed.
-            ForeignPrimary { node: self.node, epoch: self.epoch }.repair_if_due().await?;
+            let lacks_write = ForeignPrimary { node: self.node, epoch: self.epoch }.repair_if_due().await?;
             // The link counts as up once no restart would bring back the data from before the sync.
             self.awaits_save = self.awaits_save && self.node.store.has_save_ahead();
             let awaits_base = self.node.store.awaits_base();
@@ -330,7 +330,7 @@ impl<'a> PrimaryLink<'a> {
                     upstream.refusal.clear();
                 }
             });
-            if let Some(ack) = applier.acknowledgement(seconds_since(self.sent_ns) >= 1).await
+            if let Some(ack) = applier.acknowledgement(seconds_since(self.sent_ns) >= 1, lacks_write).await
                 && self.sends_acks
             {
                 self.send(&ack).await?;

@@ -127,7 +127,9 @@ fn a_second_run_finishes_a_switch_that_has_stopped_during_the_failover() {
     wait_until("the promotion", || connect(&new.server).ask(&["SET", "later", "1"]).is_ok_and(|it| text(&it) == "OK"));
 
     let (source, target) = (old.server.address.to_string(), new.server.address.to_string());
-    assert_has(&tool(&["follow", &source, &target, "--switch-by", &address_of(&mut sentinel)]), "Switched in");
+    let said = tool(&["follow", &source, &target, "--switch-by", &address_of(&mut sentinel)]);
+    assert_has(&said, "Switched in");
+    assert_has(&said, "may have set replica-switchover-timeout-ms 0 on the target");
     let mut client = connect(&old.server);
     wait_for_reply(&mut client, "GET later", "1");
     assert_has(&ask(&mut client, "SET key other"), "READONLY");

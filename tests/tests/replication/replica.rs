@@ -189,4 +189,5 @@ fn a_failed_write_of_our_primary_is_followed_by_one_full_sync() {
     primary.ask("SET later 1");
     replica.assert_copy_of(&mut primary);
     assert_eq!([replica.info("replica_dropped_writes"), primary.info("sync_full")], ["1", "2"]);
+    assert_eq!(primary.ask("WAIT 1 100"), "0");
 }

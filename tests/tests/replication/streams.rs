@@ -189,3 +189,17 @@ fn an_older_replica_loses_its_link_and_no_entry() {
         assert_eq!([replica.ask("DBSIZE"), replica.info("unexpected_error_replies")], ["1", "0"]);
     }
 }
+
+#[test]
+#[ignore = "needs the oracles"]
+fn an_older_replica_loses_its_link_at_an_entry_that_is_passed_on_from_redis() {
+    let mut primary = Peer::of("redis-8.8", "--repl-diskless-sync-delay 0");
+    let mut relay = primary.replica("");
+    relay.catch_up(&mut primary);
+    let mut replica = Peer::of("valkey-9.1", "");
+    replica.follow(relay.port());
+    run(&mut primary, "XADD x MAXLEN ~ 5 1 IDMP v");
+    replica.catch_up(&mut primary);
+    run(&mut primary, "XADD x MAXLEN ~ 5 IDMP p i * f v");
+    wait_until("the error names the key", || replica.server.has_logged("the stream 'x' in database 0"));
+}

@@ -70,6 +70,15 @@ impl SentinelSwitch {
         let connect = async || Sentinels::connect(sentinel.clone(), ("target", id), pair.tls.as_ref()).await;
         let mut sentinels = retry(SENTINELS_TIMEOUT, POLL, connect).await?;
         let address = sentinels.primary_address().await?;
+        // Only the first run knew the former values.
+        for (name, changed) in [("replica-priority", BEST_PRIORITY), ("replica-switchover-timeout-ms", "0")] {
+            if pair.target.setting(name).await?.is_some_and(|value| value == changed) {
+                writeln!(
+                    out,
+                    "The first run may have set {name} {changed} on the target. Set it back, and CONFIG REWRITE."
+                )?;
+            }
+        }
         Self { pair, sentinels, changed_settings: Vec::new() }.complete(&address, time::monotonic_ns(), out).await
     }
 

@@ -17,6 +17,9 @@ use simurgh_store::stream::peers::LocalKey;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
+/// These times are sent during the pause, and each takes about 2 µs.
+const LOCAL_EXPIRIES_MAX: usize = 10_000;
+
 /// A node at rest.
 pub struct NodeImage {
     /// The settings and users in force.
@@ -88,7 +91,7 @@ impl NodeImage {
             self.stream.ancestry.to_string().into_bytes(),
             number(self.stream.dropped_writes),
         ];
-        for (key, at_ms) in self.store.replication.local_expiries().iter() {
+        for (key, at_ms) in self.store.replication.local_expiries().iter().take(LOCAL_EXPIRIES_MAX) {
             counters.extend([number(key.database as u64), key.name.to_vec(), number(*at_ms)]);
         }
         let mut records = vec![
