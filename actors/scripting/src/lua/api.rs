@@ -68,7 +68,7 @@ pub(super) fn table(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Table>
 pub(super) fn text_of(value: &Value) -> Option<Vec<u8>> {
     match value {
         Value::String(text) => Some(text.as_bytes().to_vec()),
-        Value::Integer(number) => Some(number.to_string().into_bytes()),
+        Value::Integer(number) => Some(format_g(*number as f64, 14).into_bytes()),
         Value::Number(number) => Some(format_g(*number, 14).into_bytes()),
         _ => None,
     }

@@ -382,6 +382,11 @@ fn library_functions_take_any_arguments() {
 }
 
 #[test]
+fn a_long_whole_number_is_hashed_as_lua_writes_it() {
+    check_in(Protocol::Resp2, &[("return redis.sha1hex(2^53) == redis.sha1hex('9.007199254741e+15')", ":1")]);
+}
+
+#[test]
 #[cfg(not(feature = "api-checks"))]
 fn a_protected_call_may_have_many_results() {
     check_in(Protocol::Resp2, &[("return select('#', pcall(string.byte, ('a'):rep(70), 1, -1))", ":71")]);
