@@ -113,6 +113,11 @@ fn passwords_of_the_configuration_are_wiped_once_they_are_replaced() {
     ok(&mut client, &format!("REPLICAOF 127.0.0.1 {}", primary.address.port()));
     wait_for_info(&mut client, "master_link_status", "up");
     assert_has(&ask(&mut connect_as_admin(&site), "CONFIG GET *"), &password("next"));
+    let mut admin = connect_as_admin(&site);
+    for command in ["MULTI", "CONFIG GET masterauth", "INFO"] {
+        ask(&mut admin, command);
+    }
+    assert_has(&ask(&mut admin, "EXEC"), &password("next"));
     for name in directives.into_iter().chain(["group-second-secret"]) {
         ok(&mut client, &format!("CONFIG SET {name} other"));
     }

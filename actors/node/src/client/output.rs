@@ -112,10 +112,10 @@ impl Output {
         self.is_lent
     }
 
-    /// Makes room for a reply that holds a password.
+    /// Makes room for a reply that holds a password, and for some after it. A buffer that grows would leave the password behind.
     pub fn expect_secret(&mut self, bytes_max: usize) {
         self.has_secret = true;
-        reserve(self.buffer.buffer(), bytes_max);
+        reserve(self.buffer.buffer(), bytes_max + CHUNK_BYTES_MIN);
     }
 
     /// Whether the next byte to send waits for a position of the log.
