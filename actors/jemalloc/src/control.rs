@@ -99,7 +99,7 @@ impl Control {
 
     /// # Safety
     /// The control answers this address with a `T`.
-    unsafe fn ask<T: Default>(&self, mut address: *const u8) -> Option<T> {
+    unsafe fn ask<T: Default>(&self, mut address: usize) -> Option<T> {
         let (mut answer, mut length) = (T::default(), size_of::<T>());
         let (question, into) = ((&raw mut address).cast(), (&raw mut answer).cast());
         // SAFETY: both pointers have the lengths that go with them.
@@ -114,10 +114,11 @@ pub fn is_sparse(address: *const u8) -> bool {
     static CONTROLS: LazyLock<[Control; 2]> =
         LazyLock::new(|| [c"arenas.lookup", c"experimental.utilization.query"].map(Control::named));
     let [arena, utilization] = &*CONTROLS;
+    let address = address.addr();
     // SAFETY: the first control takes any address, and fails for one that is not jemalloc's. The second needs one that is.
     let found = unsafe { arena.ask::<u32>(address).and_then(|_| utilization.ask::<Utilization>(address)) };
     found.is_some_and(|it| {
-        let is_current = (it.current..it.current + it.slab_bytes).contains(&address.addr());
+        let is_current = (it.current..it.current + it.slab_bytes).contains(&address);
         let (used, used_of_class) = (it.regions - it.free, it.regions_of_class.saturating_sub(it.free_of_class));
         it.free > 0 && !is_current && 8 * used * it.regions_of_class <= 9 * used_of_class * it.regions
     })
