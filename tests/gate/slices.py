@@ -37,7 +37,7 @@ REPLICATION = "/replication/ store/src/stream/"
 FILES = "/persistence/ storage/formats/"
 ENGINES = "/engine /cold/ /paged/"
 LOCKS = "/queued_lock /shard/ /memory/ /execution/"
-COMMANDS = "storage/commands/ storage/values/ storage/src/ protocol/commands/ tests/grammar/"
+COMMANDS = "storage/commands/ storage/values/ storage/processor/ storage/src/ protocol/commands/ tests/grammar/"
 RING = "/ring/"
 
 # Parts of the names of the tests in `tests/tests` that need a build of their own, or the whole machine.

@@ -1,7 +1,9 @@
 //! Changing `port`, `bind` and `tcp-keepalive` at run time.
 
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, connect, start, wait_until};
+#[cfg(target_os = "linux")]
+use simurgh_tests::kit::{ask, ask_ok, wait_until};
+use simurgh_tests::kit::{connect, start};
 use simurgh_tests::resp::RespValue;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 

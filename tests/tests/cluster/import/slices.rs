@@ -1,8 +1,13 @@
 //! Values that are too large for one RESTORE reach a storage engine in slices.
 
-use super::{digest, save, server_with};
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, tool, wait_for_info, wait_for_reply};
-use simurgh_tests::server::Server;
+use super::{save, server_with};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, tool};
+#[cfg(target_os = "linux")]
+use {
+    super::digest,
+    simurgh_tests::kit::{wait_for_info, wait_for_reply},
+    simurgh_tests::server::Server,
+};
 
 /// Each key but `small` has about a megabyte.
 const FILL: &str = "for n = 1, 1000 do
@@ -46,6 +51,7 @@ fn values_of_every_paged_type_arrive_whole_or_leave_an_existing_key_alone() {
 }
 
 /// Makes the key `large` from `ARGV[1]`, with elements that cannot be compressed. Every tenth field of a hash expires.
+#[cfg(target_os = "linux")]
 const FILL_LARGE: &str = "for n = 1, 100000 do
     local text = redis.sha1hex(n) .. redis.sha1hex(-n)
     if ARGV[1] == 'ZADD' then text = string.sub(text, 1, 20) end
