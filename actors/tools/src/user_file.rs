@@ -43,8 +43,11 @@ impl UserFile {
             read => read.with_context(|| cannot("read", &path))?,
         };
         let state = SavedState::decode(&bytes).map_err(|fault| anyhow!("{} {fault}", path.display()))?;
-        let line = |(name, rules): (&Vec<u8>, &Option<Vec<u8>>)| Some([&b"user "[..], name, rules.as_ref()?].concat());
-        let lines: Vec<_> = state.users().iter().filter_map(line).collect();
+        // A deleted user is switched off, because a configuration that still declares it would bring it back.
+        let line = |(name, rules): (&Vec<u8>, &Option<Vec<u8>>)| {
+            [&b"user "[..], name, rules.as_deref().unwrap_or(b" off")].concat()
+        };
+        let lines: Vec<_> = state.users().iter().map(line).collect();
         Self::parse(STATE_FILE, &lines.join(&b'\n'))
     }
 
@@ -120,5 +123,5 @@ pub fn add_to_backup(folder: &Path, users: Result<UserFile>, out: &mut dyn Write
 pub fn advice(backup: &Path) -> Option<String> {
     let path = Some(backup.join(NAME)).filter(|path| path.exists())?;
     let word = shell_word(&path.to_string_lossy());
-    Some(format!("The backup also has users. To give them to a server: simurgh import {word} ADDRESS"))
+    Some(format!("The backup also has users. To give them to a server: simurgh import {word} ADDRESS --replace"))
 }

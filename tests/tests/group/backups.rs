@@ -46,10 +46,14 @@ fn a_backup_brings_the_users_of_a_group_back() {
 
     let [first, second, _third] = three("");
     let address = second.server.address.to_string();
-    assert_has(&tool(&["import", &users, &address, "--dry-run"]), "Would import 1 user");
+    assert_has(&tool(&["import", &users, &address, "--dry-run"]), "Would import 2 users");
     assert_eq!(second.ask("ACL USERS"), "default");
-    assert_has(&tool(&["import", &users, &address]), "Imported 1 user");
-    wait_until("the new group has the user", || first.ask("ACL LIST") == a.ask("ACL LIST"));
+    assert_eq!(second.ask("ACL SETUSER gone on >revoked +@all"), "OK");
+    assert_has(&tool(&["import", &users, &address, "--replace"]), "Imported 2 users");
+    wait_until("the new group has the users", || {
+        first.ask("ACL GETUSER app") == a.ask("ACL GETUSER app") && first.ask("ACL LIST").contains("user gone off")
+    });
+    assert_has(&first.ask("AUTH gone revoked"), "WRONGPASS");
     assert_eq!(first.ask("AUTH app secret"), "OK");
     assert_eq!(ask(&mut connect(&start(&["--aclfile", &users])), "AUTH app secret"), "OK");
 }
