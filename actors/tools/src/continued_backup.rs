@@ -5,17 +5,20 @@
 //! gap that a former primary leaves is closed, by `splice`.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
-use crate::folder::{AofFolder, DEFAULT_FOLDER, ScratchFolder, cannot, copy_growing, free_path, names_in, read_front};
+use crate::folder::{
+    AofFolder, DEFAULT_FOLDER, PIECE_BYTES, ScratchFolder, cannot, copy_growing, free_path, names_in, read_front,
+};
 use crate::permissions::PrivateFolder;
 use crate::splice::{CopiedIncrement, Splices};
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_storage::aof::manifest::{Manifest, ManifestFile};
 use simurgh_storage::aof::seal::{self, Annotation, LINE_BYTES_MAX, Sealer};
+use simurgh_storage::aof::until::{CutPointFinder, Until};
 use simurgh_store::persistence::cut_note::CutNote;
 use simurgh_store::persistence::kept;
 use simurgh_store::persistence::offline::ENGINE_FOLDER;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read};
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
@@ -42,15 +45,19 @@ impl ContinuedBackup {
         }
         // It is read before any increment, because only one with a successor is complete.
         let current = server.manifest()?;
-        let mut increments = vec![continued.fetch(server, &last)?];
+        let mut increments = vec![continued.fetch(server, &last, start_after_foreign_records)?];
         ensure!(
-            increments[0].start == start_of(&backup.path.join(&last.name))?,
+            increments[0].start == start_after_foreign_records(&backup.path.join(&last.name))?,
             "the backup is of another node, or of data that has been replaced since"
         );
         manifest.set_end(None);
         manifest.lineage = current.lineage;
         increments.extend(continued.fetch_later(server, &current, manifest.clone())?);
         let notes: Vec<_> = kept_names(server)?.iter().filter_map(|name| CutNote::from_name(name)).collect();
+        if notes.iter().any(|note| note.end.sequence == last.sequence) {
+            // A splice seals a file anew from its first byte, so another server's records would shift all positions.
+            start_of(&increments[0].path)?;
+        }
         continued.splices = Splices::make(&mut increments, &notes)?;
         for increment in &increments[1..] {
             manifest.push_increment(manifest.next_increment(&server.prefix, Some(increment.start.position())))?;
@@ -72,17 +79,22 @@ impl ContinuedBackup {
             if current.increments().last().is_none_or(|newest| next.sequence > newest.sequence) {
                 return Ok(increments);
             }
-            increments.push(self.fetch(server, &next)?);
+            increments.push(self.fetch(server, &next, start_of)?);
             fetched.push_increment(next)?;
         }
     }
 
     /// Copies one of the server's increments.
-    fn fetch(&self, server: &AofFolder, increment: &ManifestFile) -> Result<CopiedIncrement> {
+    fn fetch(
+        &self,
+        server: &AofFolder,
+        increment: &ManifestFile,
+        find_start: fn(&Path) -> Result<Sealer>,
+    ) -> Result<CopiedIncrement> {
         let file = open_increment(server, increment)?;
         let copy = self.files.path.join(&increment.name);
         copy_growing(file, &copy).with_context(|| cannot("write", &copy))?;
-        Ok(CopiedIncrement { sequence: increment.sequence, start: start_of(&copy)?, path: copy })
+        Ok(CopiedIncrement { sequence: increment.sequence, start: find_start(&copy)?, path: copy })
     }
 }
 
@@ -113,4 +125,22 @@ fn start_of(path: &Path) -> Result<Sealer> {
         bail!("{} is damaged, or another server has begun it", path.display())
     };
     Ok(start)
+}
+
+/// Where our part of an increment begins. After a move, that follows the other server's records. Its checksum was drawn at
+/// random then, so it still identifies the log.
+fn start_after_foreign_records(path: &Path) -> Result<Sealer> {
+    let mut file = File::open(path).with_context(|| cannot("read", path))?;
+    let mut finder = CutPointFinder::new(Until::Position(0), 0);
+    let mut piece = vec![0; PIECE_BYTES];
+    while finder.place().sealer.is_none() {
+        let count = file.read(&mut piece).with_context(|| cannot("read", path))?;
+        if count == 0 || finder.feed(&piece[..count]).is_err() {
+            break;
+        }
+    }
+    finder
+        .place()
+        .sealer
+        .with_context(|| format!("{} is damaged, or only another server has written it", path.display()))
 }

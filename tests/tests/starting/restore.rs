@@ -144,3 +144,22 @@ fn a_backup_is_not_continued_across_a_gap_or_by_another_log() {
     wait_until("the log is deleted", || std::fs::read_dir(at(&server, "appendonlydir/kept")).unwrap().count() == 0);
     assert_says(&refusal(&server), &["was not kept"]);
 }
+
+#[test]
+fn a_backup_from_before_the_first_rewrite_after_a_move_is_continued() {
+    let mut files = one_file(INCREMENT, &records("SELECT 0\nRPUSH list moved"));
+    files.extend(one_file(MANIFEST, b"file appendonly.aof.1.incr.aof seq 1 type i\n"));
+    let options = ["--appendonly", "yes", "--repl-log-retention", "3600"];
+    let [server, other] = [(); 2].map(|()| started_on("ours", &options, &files));
+    let [data, backup, copy] = ["", "backup", "copy"].map(|name| at(&server, name));
+    tool(&["backup", &data, &backup]);
+    run(&server, "RPUSH list kept");
+    rewrite(&server);
+    run(&server, "RPUSH list later");
+    let moment = position(&server);
+    run(&server, "FLUSHALL");
+    let refusal = failing_tool(&["restore", "--to", &moment, "--from", &backup, &at(&other, ""), &copy]);
+    assert_says(&refusal, &["of another node"]);
+    tool(&["restore", "--to", &moment, "--from", &backup, &data, &copy]);
+    assert_eq!(run(&started_on("ours", &options, &files_in(copy.as_ref())), "LRANGE list 0 -1"), "moved kept later");
+}
