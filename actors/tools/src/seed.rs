@@ -6,7 +6,7 @@
 use crate::argument_kinds::{option, path_argument, required_path, text};
 use crate::convert::{Conversion, convert_to_log};
 use crate::copy_log::copy_log;
-use crate::folder::{DEFAULT_FOLDER, cannot, inner, names_in};
+use crate::folder::{DEFAULT_FOLDER, cannot, inner, names_in, read_front};
 use crate::{moving, user_file};
 use anyhow::{Context as _, Result, ensure};
 use clap::{Arg, ArgMatches};
@@ -58,7 +58,9 @@ fn seed(
     ensure!(!matches!(held.try_lock(), Err(TryLockError::WouldBlock)), "a server is running on {}", folder.display());
     // File systems put such entries on a new volume.
     let is_of_volume = |name: &str| name == "lost+found" || name.starts_with('.');
-    let is_content = |name: &String| !is_of_volume(name) && !SETTINGS.iter().any(|end| name.ends_with(end));
+    let is_content = |name: &String| {
+        !is_of_volume(name) && !SETTINGS.iter().any(|end| name.ends_with(end)) && !is_log_or_pid(&folder.join(name))
+    };
     if let Some(name) = names_in(folder)?.into_iter().find(is_content) {
         return Ok(writeln!(out, "nothing is copied: {} holds {name} already", folder.display())?);
     }
@@ -75,4 +77,12 @@ fn seed(
     installed.with_context(|| cannot("write", folder))?;
     writeln!(out, "{} now holds the data of {}", folder.display(), backup.display())?;
     Ok(user_file::advice(backup).iter().try_for_each(|advice| writeln!(out, "{advice}"))?)
+}
+
+/// Whether this is a text log or a pid file. `appendfilename` and `dbfilename` can give data such a name, so the content counts too.
+fn is_log_or_pid(path: &Path) -> bool {
+    let is_data = |front: &[u8]| ["*", "#", "REDIS", "VALKEY"].iter().any(|start| front.starts_with(start.as_bytes()));
+    path.extension().is_some_and(|extension| extension == "log" || extension == "pid")
+        && path.is_file()
+        && read_front(path, 8).is_ok_and(|front| !is_data(&front))
 }
