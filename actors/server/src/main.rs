@@ -74,7 +74,7 @@ fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
             let starts = check_config::check_config(&sources, &mut out)?;
             return Ok(if starts { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
-        Start::Health(sources) => writeln!(out, "{}", health::check(&load::load(&sources)?.settings)?)?,
+        Start::Health(sources) => writeln!(out, "{}", health::check(sources)?)?,
         Start::Tool(run_tool, matches) => {
             drop(small_pages);
             let is_good = run_tool(&matches, &mut out)?;

@@ -1,8 +1,9 @@
 //! `simurgh health`: pings the server that a configuration describes. A container image needs no other client for that.
 
 use crate::connection::{Connection, Dialer, Place};
+use crate::load::load;
 use crate::remote::{RemoteInfo, text_of};
-use crate::sources::path_of;
+use crate::sources::{Sources, path_of};
 use crate::url::{Login, ServerUrl};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use simurgh_kernel::net::tls::{IdentityFiles, ServerCheck, TlsClient, TlsClientSettings};
@@ -15,11 +16,20 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The line to print for a healthy server, or the reason why it is not healthy.
-pub fn check(settings: &ConfigValues) -> Result<&'static str> {
-    let password = std::env::var_os("REDISCLI_AUTH").map(OsStringExt::into_vec);
-    let password = password.unwrap_or_else(|| settings.text(ConfigKey::RequirePass));
-    let checked = async { ping(connect(settings).await?, &password).await };
+pub fn check(mut sources: Sources) -> Result<&'static str> {
+    let user = take_option(&mut sources, b"user").unwrap_or_default();
+    let password = take_option(&mut sources, b"pass");
+    let settings = &load(&sources)?.settings;
+    let password = password.or_else(|| std::env::var_os("REDISCLI_AUTH").map(OsStringExt::into_vec));
+    let login = Login { user, password: password.unwrap_or_else(|| settings.text(ConfigKey::RequirePass)) };
+    let checked = async { ping(connect(settings).await?, &login).await };
     core::run(async { time::timeout(TIMEOUT, checked).await })?.map_err(|_| anyhow!("no reply within {TIMEOUT:?}"))?
+}
+
+/// Removes an option with one value from the server's arguments. `--user NAME RULE...` stays, because it declares a user.
+fn take_option(sources: &mut Sources, name: &[u8]) -> Option<Vec<u8>> {
+    let index = sources.options.iter().position(|line| line.words.len() == 2 && line.words[0] == name)?;
+    Some(sources.options.remove(index).words[1].clone())
 }
 
 /// Connects to the Unix socket, or else to the first `bind` address that accepts.
@@ -64,13 +74,11 @@ fn tls_client(settings: &ConfigValues, config: &Config) -> Result<TlsClient> {
     TlsClient::load(&tls).context("cannot load the server's certificate")
 }
 
-async fn ping(mut server: Connection, password: &[u8]) -> Result<&'static str> {
+async fn ping(mut server: Connection, login: &Login) -> Result<&'static str> {
     let mut reply = line_of(server.ask(&["PING"]).await?);
-    if reply.starts_with("NOAUTH") {
-        if password.is_empty() {
-            return Ok("the server answers and asks for a password");
-        }
-        reply = line_of(server.ask(&[b"AUTH", password]).await?);
+    if reply.starts_with("NOAUTH") || !login.user.is_empty() {
+        let Some(command) = login.command() else { return Ok("the server answers and asks for a password") };
+        reply = line_of(server.ask(&command).await?);
         if reply == "OK" {
             reply = line_of(server.ask(&["PING"]).await?);
         }

@@ -29,6 +29,15 @@ fn health_takes_the_address_and_password_from_the_configuration() {
 }
 
 #[test]
+fn health_logs_in_as_a_named_user() {
+    let mut site = Site::new("ours");
+    site.write("a.conf", "user default off\nuser probe on >secret +ping +info\n");
+    site.start("a.conf");
+    assert_health(&site, "--user probe --pass secret", true, "is ready");
+    assert_health(&site, "--user probe --pass other", false, "WRONGPASS");
+}
+
+#[test]
 fn health_fails_while_data_loads_and_without_a_reply() {
     let mut site = Site::new("ours");
     assert_eq!(ask(&mut site.start("--appendonly no --enable-debug-command yes"), "DEBUG POPULATE 10000"), "OK");
