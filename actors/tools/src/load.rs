@@ -4,6 +4,7 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::config::{
     Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, Given, LineError,
 };
@@ -151,9 +152,21 @@ impl ConfigLoader {
             reason,
         };
         without_meaning.extend(settings.without_meaning().map(of_key));
+        if is_password_overridden(&settings) {
+            let reason =
+                "the line for default in aclfile overrides it. Change that line, or send ACL SAVE after CONFIG SET";
+            without_meaning.push(of_key((ConfigKey::RequirePass, reason)));
+        }
         let file = file.map(|path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
         (LoadedConfig { settings, file, without_meaning }, errors)
     }
+}
+
+/// Whether the `aclfile` makes `default` refuse `requirepass`. A server that is open to all has a warning of its own.
+fn is_password_overridden(settings: &ConfigValues) -> bool {
+    let password = settings.secret(ConfigKey::RequirePass);
+    settings.filled(ConfigKey::AclFile).is_some()
+        && password.is_some_and(|password| settings.users.authenticate(DEFAULT_USER, &password).is_none())
 }
 
 fn read_stdin() -> Result<Vec<u8>, String> {

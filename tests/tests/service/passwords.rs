@@ -46,3 +46,11 @@ fn a_password_that_the_user_line_overrides_is_named() {
     assert_eq!(ask(&mut site.start("--user default on nopass ~* +@all --requirepass pw"), "PING"), "PONG");
     site.wait_for_output("requirepass has no effect");
 }
+
+#[test]
+fn a_password_that_the_acl_file_overrides_is_named() {
+    let mut site = Site::new("ours");
+    site.write("users.acl", "user default on >old ~* +@all\n");
+    assert_eq!(ask(&mut site.start("--aclfile users.acl --requirepass new"), "AUTH old"), "OK");
+    site.wait_for_output("requirepass has no effect: the line for default in aclfile");
+}
