@@ -189,7 +189,9 @@ fn banner(config: &Config, folder: &Path) {
         (true, AppendFsync::Deferred) => "appendfsync deferred: kill -9 costs about 10 ms of acknowledged writes",
         (true, AppendFsync::No) => "appendfsync no: a power loss costs all writes that the kernel has not synced",
     };
-    tracing::info!("Simurgh {}, port {}, process {}", env!("CARGO_PKG_VERSION"), config.port, std::process::id());
+    let is_tls_only = config.port == 0 && config.tls_port != 0;
+    let (kind, port) = if is_tls_only { ("TLS port", config.tls_port) } else { ("port", config.port) };
+    tracing::info!("Simurgh {}, {kind} {port}, process {}", env!("CARGO_PKG_VERSION"), std::process::id());
     tracing::info!("data in {}; {promise}", folder.display());
     if cfg!(debug_assertions) {
         tracing::warn!(

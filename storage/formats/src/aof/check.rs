@@ -245,6 +245,8 @@ impl fmt::Display for AofReport {
             writeln!(f, "RDB part: {} bytes, its checksum fits", self.rdb_bytes)?;
         }
         match self.seals {
+            // A snapshot has its own checksum, whoever wrote it.
+            0 if self.rdb_bytes == self.whole.bytes && self.rdb_bytes > 0 => {}
             0 => writeln!(f, "seals: none (written by another server, or nothing written yet)")?,
             seals => writeln!(f, "seals: {seals}, all of them fit up to byte {}", self.sealed)?,
         }
