@@ -7,7 +7,7 @@ use crate::argument_kinds::{option, path, path_argument, path_option, required_p
 use crate::check_aof::{Condition, Repair, check_files};
 use crate::continued_backup::ContinuedBackup;
 use crate::copy_engine::copy_engine;
-use crate::folder::{AofFolder, DEFAULT_FOLDER, FOLDER_HELP, cannot, inner, names_in, shell_word};
+use crate::folder::{AofFolder, DEFAULT_FOLDER, FOLDER_HELP, cannot, inner, names_in};
 use crate::moment;
 use crate::other_server::entries;
 use crate::permissions::{PrivateFolder, narrow_like};
@@ -117,11 +117,7 @@ pub fn copy_log(
         writeln!(out, "warning: {warning}")?;
     }
     user_file::advice(target).iter().try_for_each(|advice| writeln!(out, "{advice}"))?;
-    if until.is_some() {
-        return to.tell_how_to_start(out);
-    }
-    // A server that starts on a backup changes it.
-    Ok(writeln!(out, "To restore it: simurgh seed {} DATA_FOLDER", shell_word(&target.to_string_lossy()))?)
+    if until.is_some() { to.tell_how_to_start(out) } else { to.tell_how_to_seed(target, out) }
 }
 
 /// Refuses a copy that has reached the end of the files, unless that is what was asked for. Returns a warning, if any.

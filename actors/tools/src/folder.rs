@@ -103,6 +103,18 @@ impl AofFolder {
         if name_of(&path) != DEFAULT_FOLDER {
             write!(out, " --appenddirname {}", shell_word(&name_of(&path)))?;
         }
+        self.tell_file_options(out)
+    }
+
+    /// Prints the commands that restore `backup`, which holds this folder. A server that starts on the backup itself would change it.
+    pub fn tell_how_to_seed(&self, backup: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
+        let backup = shell_word(&backup.to_string_lossy());
+        write!(out, "To restore it: simurgh seed {backup} DATA_FOLDER && simurgh --dir DATA_FOLDER --appendonly yes")?;
+        self.tell_file_options(out)
+    }
+
+    /// Ends a server's command line with the options that these files need.
+    fn tell_file_options(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         if self.prefix != DEFAULT_PREFIX {
             write!(out, " --appendfilename {}", shell_word(&self.prefix))?;
         }
