@@ -163,3 +163,14 @@ fn a_backup_from_before_the_first_rewrite_after_a_move_is_continued() {
     tool(&["restore", "--to", &moment, "--from", &backup, &data, &copy]);
     assert_eq!(run(&started_on("ours", &options, &files_in(copy.as_ref())), "LRANGE list 0 -1"), "moved kept later");
 }
+
+#[test]
+fn the_refusal_of_a_time_names_the_position_before_a_flush() {
+    let server = start_program("ours", &["--aof-timestamp-enabled", "no"]);
+    let [data, copy] = ["", "copy"].map(|name| at(&server, name));
+    run(&server, "SET key early\nFLUSHDB\nSET key late\nFLUSHALL\nSET key after\nWAITAOF 1 0 0");
+    let refusal = failing_tool(&["restore", "--to", "now", &data, &copy]);
+    assert_says(&refusal, &["just before FLUSHALL or FLUSHDB"]);
+    tool(&["restore", "--to", refusal.split_whitespace().last().unwrap(), &data, &copy]);
+    assert_eq!(run(&started_on("ours", &[], &files_in(copy.as_ref())), "GET key"), "late");
+}

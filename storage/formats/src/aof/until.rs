@@ -74,6 +74,7 @@ pub struct CutPointFinder {
     database: Option<u32>,
     ranges: Vec<Range>,
     is_found: bool,
+    flushes: Vec<u64>,
 }
 
 impl CutPointFinder {
@@ -94,6 +95,7 @@ impl CutPointFinder {
             database: None,
             ranges: Vec::new(),
             is_found: false,
+            flushes: Vec::new(),
         }
     }
 
@@ -114,6 +116,11 @@ impl CutPointFinder {
     #[must_use]
     pub fn place(&self) -> CutPoint {
         self.place
+    }
+
+    /// Returns the position before each FLUSHALL and FLUSHDB since the last call, or before its transaction.
+    pub fn take_flushes(&mut self) -> Vec<u64> {
+        std::mem::take(&mut self.flushes)
     }
 
     /// Takes the file's next bytes; the place, if the moment lies before their end.
@@ -148,7 +155,11 @@ impl CutPointFinder {
             Parsed::Malformed { offset: at, fault } => Err(UntilError::Damaged { offset: offset + at as u64, fault }),
             Parsed::Complete { length } => {
                 let arguments = Args::new(rest, &self.ranges);
-                if !record::changes_nothing(arguments.get(0).unwrap_or_default()) {
+                let name = arguments.get(0).unwrap_or_default();
+                if name.eq_ignore_ascii_case(b"FLUSHALL") || name.eq_ignore_ascii_case(b"FLUSHDB") {
+                    self.flushes.extend(self.place.position());
+                }
+                if !record::changes_nothing(name) {
                     self.take_record(&RecordRole::of(&arguments));
                 }
                 self.advance(length);

@@ -14,6 +14,9 @@ use simurgh_storage::aof::until::{CutPoint, CutPointFinder, Until};
 use simurgh_storage::cold::Root;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 
+/// How many flushes a refusal names.
+const FLUSHES_NAMED: usize = 5;
+
 /// A folder on a disk.
 type DiskFolder<'a> = (&'a dyn Disk, &'a str);
 
@@ -31,10 +34,10 @@ pub enum CopyError {
     BeforeStart { first: u64, wanted: u64 },
     #[error(
         "the files do not show what was written by {}: the data around that moment has no timestamps (aof-timestamp-enabled \
-         was no, it is in a base of commands, or this member has undone writes then). Choose another moment, or use --to @POSITION",
-        date_of(*.0)
+         was no, it is in a base of commands, or this member has undone writes then). Choose another moment, or use --to @POSITION{}",
+        date_of(.0.wanted_s), .0.advice()
     )]
-    NoTimes(u64),
+    NoTimes(UndatedMoment),
     #[error("the files have no positions because another server wrote them. Use --to with a date")]
     NoPositions,
     #[error("{path} cannot be copied; examine it with `simurgh check-aof`\n{report}")]
@@ -43,6 +46,23 @@ pub enum CopyError {
     Manifest(#[from] LineFault),
     #[error(transparent)]
     Files(#[from] RecoveryError),
+}
+
+/// A moment that the files have no timestamps for.
+#[derive(Debug)]
+pub struct UndatedMoment {
+    wanted_s: u64,
+    flushes: Vec<u64>,
+}
+
+impl UndatedMoment {
+    fn advice(&self) -> String {
+        if self.flushes.is_empty() {
+            return String::new();
+        }
+        let positions: Vec<_> = self.flushes.iter().map(|position| format!("@{position}")).collect();
+        format!(". The positions just before FLUSHALL or FLUSHDB, the latest last: {}", positions.join(" "))
+    }
 }
 
 /// A second since 1970, for messages.
@@ -115,6 +135,8 @@ struct CopyPlan {
     position: Option<u64>,
     /// See [`CutPointFinder::may_be_later`].
     may_be_later: bool,
+    /// The positions before the last flushes that the search has passed.
+    flushes: Vec<u64>,
 }
 
 impl CopyPlan {
@@ -171,6 +193,8 @@ impl CopyPlan {
             let found = finder.feed(&disk.read_range(path, offset, wanted).await.map_err(disk_error(path))?);
             self.cut =
                 found.map_err(|error| CopyError::Damaged { path: path.to_owned(), report: error.to_string() })?;
+            self.flushes.extend(finder.take_flushes());
+            self.flushes.drain(..self.flushes.len().saturating_sub(FLUSHES_NAMED));
             if self.cut.is_some() {
                 break;
             }
@@ -185,7 +209,9 @@ impl CopyPlan {
             (Some(Until::Second(wanted_s)), Some(base_s), _) if base_s > wanted_s => {
                 Err(CopyError::BeforeBase { base_s, wanted_s })
             }
-            (Some(Until::Second(wanted_s)), ..) if self.may_be_later => Err(CopyError::NoTimes(wanted_s)),
+            (Some(Until::Second(wanted_s)), ..) if self.may_be_later => {
+                Err(CopyError::NoTimes(UndatedMoment { wanted_s, flushes: self.flushes.clone() }))
+            }
             (Some(Until::Position(_)), _, None) => Err(CopyError::NoPositions),
             (Some(Until::Position(wanted)), _, Some(first)) if first > wanted => {
                 Err(CopyError::BeforeStart { first, wanted })
