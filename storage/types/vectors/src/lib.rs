@@ -3,6 +3,7 @@
 //! The same commands give the same set, link for link, on every processor and also after a save and a load. So a replica and a
 //! replay need only the commands. [`graph`] knows nothing of vector sets, and serves any kind of distance.
 //! [`field`] builds the index of a VECTOR field of `FT.CREATE` on it.
+#![forbid(unsafe_code)]
 
 pub mod commands;
 pub mod distance;
