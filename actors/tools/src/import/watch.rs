@@ -6,7 +6,12 @@ use crate::cluster::figures::counted;
 use crate::group::access::GroupAccess;
 use crate::remote::RemoteInfo;
 use anyhow::{Context as _, Result, ensure};
+use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
+use std::time::Duration;
+
+/// The time that a server above its `maxmemory` gets to evict.
+const EVICTION_WAIT: Duration = Duration::from_millis(500);
 
 /// Each server that was written to, with its INFO before the first write.
 #[derive(Default)]
@@ -24,7 +29,7 @@ impl LossWatch {
     pub async fn check(&self, access: &GroupAccess) -> Result<()> {
         for (address, before) in &self.0 {
             let is_durable = before.is_in_group() && before.number("aof_enabled") == 1;
-            let now = match promptly(address, async { access.connect(address).await?.info().await }).await {
+            let now = match info_after_eviction(access, address).await {
                 // A majority of its group has the keys.
                 Err(_) if is_durable => continue,
                 now => now.with_context(|| format!("cannot confirm that {address} still has the keys"))?,
@@ -39,4 +44,16 @@ impl LossWatch {
         }
         Ok(())
     }
+}
+
+/// The last batch may take a server above its limit, and the eviction then follows its replies.
+async fn info_after_eviction(access: &GroupAccess, address: &HostPort) -> Result<RemoteInfo> {
+    let ask = async || promptly(address, async { access.connect(address).await?.info().await }).await;
+    let info = ask().await?;
+    let limit = info.number("maxmemory");
+    if limit == 0 || info.counted_memory() <= limit || info.text("maxmemory_policy") == "noeviction" {
+        return Ok(info);
+    }
+    time::sleep(EVICTION_WAIT).await;
+    ask().await
 }
