@@ -126,7 +126,7 @@ mod tests {
     use super::*;
     use crate::net::{Listener, ReadExt, WriteExt, connect_tcp};
     use crate::{core, random, time};
-    use ractor::{self, Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
+    use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
     use std::net::SocketAddr;
     use std::time::Duration;
 
@@ -171,10 +171,10 @@ mod tests {
         run(1, calm(), || async {
             let (doubler, _) = Actor::spawn(None, Doubler, ()).await.unwrap();
             let hour = 3_600_000_000_000;
-            let answer = actor::call!(doubler, |reply| (21, reply)).unwrap();
+            let answer = ractor::call!(doubler, |reply| (21, reply)).unwrap();
             assert_eq!(answer, 42);
             assert!((hour..2 * hour).contains(&time::monotonic_ns()));
-            let late = actor::call_t!(doubler, |reply| (21, reply), 100);
+            let late = ractor::call_t!(doubler, |reply| (21, reply), 100);
             assert!(late.is_err(), "the call's deadline is virtual, too");
         });
     }
