@@ -27,8 +27,6 @@ app.conf.update(
     result_backend_transport_options=options,
     result_expires=60,
     task_acks_late=True,
-    # Remote control subscribes to a pattern, which the group's user `app` may not.
-    worker_enable_remote_control=False,
 )
 
 
