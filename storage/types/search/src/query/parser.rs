@@ -293,15 +293,21 @@ impl<'a> Parser<'a> {
             return self.bracketed(&name).map(Some);
         }
         let mut mask = 0;
+        let mut other_type = None;
         for (offset, name) in std::iter::once((self.field_offset, name)).chain(others) {
             self.field_offset = offset;
-            mask |= self.syntax.definition.text_mask(&self.field(&name, "TEXT")?.text);
+            match self.field(&name, "TEXT") {
+                Ok(field) => mask |= self.syntax.definition.text_mask(&field.text),
+                Err(unknown) if self.syntax.definition.field(&name).is_none() => return Err(unknown),
+                Err(error) => other_type = other_type.or(Some(error)),
+            }
         }
         let outer = self.fields;
         self.fields = Some(mask & outer.unwrap_or(ALL_TEXT));
         let inner = if self.is_modern() { self.operand() } else { self.union(Self::operand) };
         self.fields = outer;
-        inner
+        // As in Redis, an error within the condition comes before the field's type.
+        inner.and_then(|node| other_type.map_or(Ok(node), Err))
     }
 
     fn words(&mut self) -> Parsed {

@@ -75,6 +75,7 @@ fn from_dialect_2_on_a_field_must_exist_and_fit() {
         ("@t|u:x", "Unknown field at offset 3 near u"),
         ("ismissing(@u)", "Unknown field at offset 10 near u"),
         ("@g:x", "Expected a TEXT field at offset 0 near g"),
+        ("\"@g:(@n:[0 1])\"", "Syntax error at offset 4 near n"),
         ("@t>1", "Expected a NUMERIC field at offset 0 near t"),
         ("@n>>1", "Syntax error at offset 3 near n"),
         ("* FILTER g 1 2", "Field is not a numeric field, field: g"),
