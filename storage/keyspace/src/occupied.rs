@@ -1,7 +1,7 @@
 //! Access to an existing entry. Every change made through it keeps the database's counts of memory, keys and expiries
 //! correct.
 //!
-//! The `unsafe` code relies on one rule: a [`CurrentPlace`] lives only in an [`Occupied`]. That borrows the place's database
+//! The `unsafe` code relies on one rule: a `CurrentPlace` lives only in an [`Occupied`]. That borrows the place's database
 //! exclusively, and only `take`, which consumes it, adds to or removes from a table.
 #![allow(unsafe_code)]
 
