@@ -56,6 +56,14 @@ WAITS = {
             '[cmdrstat blpop r] ne ""',
         ),
     ],
+    "unit/cluster/cluster-shards": [
+        (
+            "Verify information about the shards",
+            "set ids {}",
+            # A node shows its own new host name only once the map has it, so all nodes may still agree on the old names.
+            "[regexp -all {host-[0-7]} [lmap n {0 1 2 3 4 5 6 7} {R $n cluster nodes}]] >= 64",
+        ),
+    ],
     "unit/maxmemory": [
         (
             "proc test_slave_buffers",
