@@ -1,6 +1,6 @@
 //! Damage stays local: each block of a folder of fjall is damaged in turn, by a flipped bit or by a lost sector.
 
-use super::kit::{checkpoint, for_each, noise, restart, start_engine, write_every_type};
+use super::kit::{checkpoint, for_each, noise, restart, write_every_type};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, start, wait_for_info, wait_for_reply, wait_until};
@@ -388,7 +388,8 @@ fn keys_expire_around_a_damaged_one_which_is_named() {
 #[test]
 fn keys_whose_counts_and_heads_are_lost_are_neither_absent_nor_invented_and_stop_no_checkpoint() {
     for cluster in ["no", "yes"] {
-        let (mut server, mut client) = start_engine(&["--cluster-enabled", cluster]);
+        let mut server = start(&["--storage-engine", "fjall", "--cluster-enabled", cluster]);
+        let mut client = connect(&server);
         if cluster == "yes" {
             ask_ok(&mut client, "CLUSTER ADDSLOTSRANGE 0 16383");
         }

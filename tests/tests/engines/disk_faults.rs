@@ -78,7 +78,7 @@ fn blocking_pops_keep_their_order_while_writes_wait_for_a_checkpoint() {
     assert_eq!([first, second, taker].map(|mut it| read(&mut it)), ["jobs 1", "jobs 2", "ready b"]);
 }
 
-/// Flips a bit wherever a file below `folder` has the mark. Returns how many files do.
+/// Flips a bit in the first copy of the mark in each file below `folder`. Returns how many files have one.
 pub(super) fn damage(folder: &Path, mark: &[u8]) -> usize {
     let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let flip = |path: PathBuf| {

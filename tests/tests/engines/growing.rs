@@ -53,12 +53,13 @@ fn a_sample_costs_the_same_at_ten_times_the_history() {
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn an_acknowledgement_costs_the_same_at_ten_times_the_pending_entries() {
     let (mut server, mut client) = start_engine(&[]);
-    let [few, many] = [("few", 2000), ("many", 20_000)].map(|(key, count)| {
+    // Both streams exist before either is measured, because a write costs more in a deeper B-tree.
+    for (key, count) in [("few", 2000), ("many", 20_000)] {
         for_each(&mut client, count, |number| format!("XADD {key} {}-0 a 1", number + 1));
         ask_ok(&mut client, &format!("XGROUP CREATE {key} workers 0"));
         ask_ok(&mut client, &format!("XREADGROUP GROUP workers first STREAMS {key} >"));
-        written_for(&mut client, &format!("XACK {key} workers 50#"))
-    });
+    }
+    let [few, many] = ["few", "many"].map(|key| written_for(&mut client, &format!("XACK {key} workers 50#")));
     assert!(many < few + 5000, "{many} bytes, and {few} for a tenth of the entries");
     assert_eq!(ask(&mut restart(&mut server), "XPENDING many workers"), "19997 1-0 20000-0 first 19997");
 }

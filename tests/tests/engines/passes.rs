@@ -217,7 +217,11 @@ fn a_damaged_page_fails_a_pass_and_changes_nothing() {
     checkpoint(&mut client);
     server.kill();
     for kind in 0..starts.len() {
-        assert!(damage(&server.aof_folder().join("engine"), &member(kind * 1200 + 600).as_bytes()[500..512]) > 0);
+        let (folder, text) = (server.aof_folder().join("engine"), member(kind * 1200 + 600));
+        let damage_next_copy = || damage(&folder, &text.as_bytes()[500..512]) > 0;
+        assert!(damage_next_copy());
+        // LMDB's file also has outdated copies, in its free pages.
+        while damage_next_copy() {}
     }
     server.options.extend(["--maxmemory".to_owned(), "1mb".to_owned()]);
     client = restart(&mut server);
