@@ -60,7 +60,7 @@ WAITS = {
         (
             "Verify information about the shards",
             "set ids {}",
-            # A node shows its own new host name only once the map has it, so all nodes may still agree on the old names.
+            # A node shows its own new host name only once the map has it, so all may still agree on the old names.
             "[regexp -all {host-[0-7]} [lmap n {0 1 2 3 4 5 6 7} {R $n cluster nodes}]] >= 64",
         ),
     ],
