@@ -79,6 +79,8 @@ fn blocking_pops_keep_their_order_while_writes_wait_for_a_checkpoint() {
 }
 
 /// Flips a bit in the first copy of the mark in each file below `folder`. Returns how many files have one.
+///
+/// A kill during a merge leaves the mark in two files.
 pub(super) fn damage(folder: &Path, mark: &[u8]) -> usize {
     let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let flip = |path: PathBuf| {
@@ -99,7 +101,7 @@ fn a_damaged_key_is_an_error_until_it_is_replaced_and_the_tools_save_the_rest() 
     ask_ok(&mut client, &["SET", "victim", &text]);
     checkpoint(&mut client);
     server.kill();
-    assert_eq!(damage(&server.aof_folder().join("engine"), &text.as_bytes()[16_000..16_012]), 1);
+    assert!(damage(&server.aof_folder().join("engine"), &text.as_bytes()[16_000..16_012]) > 0);
     let (folder, rescued) = (server.aof_folder(), server.aof_folder().with_file_name("rescued.rdb"));
     let (folder, rescued) = (folder.to_str().unwrap(), rescued.to_str().unwrap());
     assert_has(&failing_tool(&["check-engine", folder]), "damaged: \"victim\" in database 0");
@@ -134,7 +136,7 @@ fn damage_middle(server: &Server, texts: &[String]) {
     let (bytes, mark_of) = (contents(&folder), |number: usize| &texts[number].as_bytes()[16_000..16_012]);
     let mut order: Vec<usize> = (0..texts.len()).collect();
     order.sort_by_cached_key(|number| bytes.windows(12).position(|window| window == mark_of(*number)).unwrap());
-    assert_eq!(damage(&folder, mark_of(order[order.len() / 2])), 1);
+    assert!(damage(&folder, mark_of(order[order.len() / 2])) > 0);
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn a_damaged_chunk_costs_only_its_own_samples() {
     checkpoint(&mut client);
     server.kill();
     // A compressed block may have a value in two pieces.
-    assert!((3000..3050).any(|time| damage(&server.aof_folder().join("engine"), &words[8 * time..8 * time + 8]) == 1));
+    assert!((3000..3050).any(|time| damage(&server.aof_folder().join("engine"), &words[8 * time..8 * time + 8]) > 0));
     let (folder, rescued) = (server.aof_folder(), server.aof_folder().with_file_name("rescued.rdb"));
     let report = tool(&["convert", "--skip-damaged", folder.to_str().unwrap(), rescued.to_str().unwrap()]);
     assert_has(&report, "elements were in damaged pages");
