@@ -32,8 +32,11 @@ pub struct Reply {
     end: usize,
     /// Where the first write was left out.
     stopped_at: Option<usize>,
-    growth: Option<std::sync::Arc<dyn GrowthWatch>>,
     attachments: VecDeque<attachments::Attachment>,
+    /// Dropped after the buffer and its chunks, so that their memory is watched until it is free.
+    growth: Option<std::sync::Arc<dyn GrowthWatch>>,
+    /// The watch is that of the buffer of which this one is a part.
+    borrows_watch: bool,
     attached_bytes: usize,
     /// The memory of the chunks among the attachments.
     chunk_bytes: usize,
@@ -55,8 +58,9 @@ impl Reply {
             protocol,
             end: usize::MAX,
             stopped_at: None,
-            growth: None,
             attachments: VecDeque::new(),
+            growth: None,
+            borrows_watch: false,
             attached_bytes: 0,
             chunk_bytes: 0,
             takes_attachments: false,

@@ -314,6 +314,7 @@ impl Gauge {
         }
         self.read_at_ns.store(now, Ordering::Relaxed);
         // Other threads go on meanwhile. Looking before and after keeps what they free or add from passing for `rest`.
+        let grown_before = self.large_replies.grown_bytes();
         let before = self.explained(exempt(), now);
         let allocated = self.allocated_bytes();
         let exempt = exempt();
@@ -321,7 +322,10 @@ impl Gauge {
         let measured = match allocated {
             Some(allocated) => {
                 self.peak.fetch_max(allocated.saturating_sub(exempt.histogram_bytes), Ordering::Relaxed);
-                allocated as i64 - before.bytes.max(after.bytes) as i64
+                let rest_max = allocated as i64 - before.bytes.max(after.bytes) as i64;
+                // A reply may have had its peak between the two looks. What its growth can explain does not raise `rest`.
+                let grown = self.large_replies.grown_bytes().wrapping_sub(grown_before) as i64;
+                self.rest.load(Ordering::Relaxed).max(rest_max.saturating_sub(grown)).min(rest_max)
             }
             None => after.transient.bytes as i64,
         };
@@ -370,6 +374,7 @@ impl Gauge {
 mod tests {
     use super::*;
     use simurgh_storage::{Encoding, KeyHasher, Layout, StringValue};
+    use std::sync::LazyLock;
 
     #[test]
     fn transient_memory_cannot_raise_the_rest_until_too_much_waits_to_be_freed() {
@@ -384,6 +389,35 @@ mod tests {
         let overdue = TransientUsage { discarded_bytes: DISCARDED_BYTES_MAX + 5, ..held };
         assert_eq!(gauge.limit_rest(1 << 30, overdue, 1000), 105);
         assert_eq!(gauge.limit_rest(1 << 30, overdue, 1 << 29), 100);
+    }
+
+    #[test]
+    fn a_reply_that_comes_and_goes_during_a_reading_hides_no_more_than_its_own_size() {
+        const REPLY_BYTES: usize = 1 << 20;
+        static OTHER_BYTES: AtomicUsize = AtomicUsize::new(0);
+        static GAUGE: LazyLock<Gauge> = LazyLock::new(|| {
+            let allocator = Allocator {
+                allocated: allocated_beside_a_reply,
+                page_bytes: || 0,
+                figures: Default::default,
+                report: String::new,
+                purge: || (),
+                is_sparse: |_| false,
+                use_thread_cache: |_| (),
+                use_arena: |_| (),
+            };
+            Gauge::new(1, Some(allocator))
+        });
+        fn allocated_beside_a_reply() -> usize {
+            GAUGE.large_replies.watch().note(REPLY_BYTES);
+            OTHER_BYTES.load(Ordering::Relaxed) + REPLY_BYTES
+        }
+        let exempt = || ExemptMemory { buffer_bytes: GAUGE.large_replies.bytes(), ..ExemptMemory::default() };
+        for other_bytes in [0, 500, 5 * REPLY_BYTES] {
+            OTHER_BYTES.store(other_bytes, Ordering::Relaxed);
+            GAUGE.read(&exempt, &|| false, usize::MAX, 0);
+            assert_eq!(GAUGE.used(), other_bytes);
+        }
     }
 
     #[test]

@@ -11,14 +11,21 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::SeqCst};
 /// The kernel takes more only when a third of its buffer is free, so a slow reader shows no progress for a while.
 const UNREAD_NS: u64 = 3_000_000_000;
 
-/// The watches that have noted a large reply lately.
+/// The large replies of a node.
 #[derive(Debug, Default)]
-pub struct LargeReplies(Arc<Lock<Vec<Arc<ReplyWatch>>>>);
+pub struct LargeReplies(Arc<Watches>);
 
-/// One client's reply buffer.
+#[derive(Debug, Default)]
+struct Watches {
+    /// The watches that have noted a large reply lately.
+    listed: Lock<Vec<Arc<ReplyWatch>>>,
+    grown_bytes: AtomicUsize,
+}
+
+/// One client's reply buffer, or a part that is built beside it.
 #[derive(Debug, Default)]
 struct ReplyWatch {
-    all: std::sync::Weak<Lock<Vec<Arc<ReplyWatch>>>>,
+    all: std::sync::Weak<Watches>,
     copies: usize,
     bytes: AtomicUsize,
     noted_at_ns: AtomicU64,
@@ -42,9 +49,20 @@ impl LargeReplies {
 
     /// Their bytes together.
     pub fn bytes(&self) -> usize {
-        let mut all = self.0.lock();
-        forget_idle(&mut all);
-        all.iter().map(|watch| watch.copies * size_class(watch.bytes())).sum()
+        let mut listed = self.0.listed.lock();
+        forget_idle(&mut listed);
+        listed.iter().map(|watch| watch.memory_of(watch.bytes())).sum()
+    }
+
+    /// The sum of all their growth so far, which wraps around. It also shows a peak that is over.
+    pub fn grown_bytes(&self) -> usize {
+        self.0.grown_bytes.load(SeqCst)
+    }
+}
+
+impl ReplyWatch {
+    fn memory_of(&self, bytes: usize) -> usize {
+        self.copies * size_class(bytes)
     }
 }
 
@@ -64,18 +82,46 @@ impl GrowthWatch for ReplyWatch {
     }
 
     fn note(self: Arc<Self>, bytes: usize) {
-        self.bytes.store(bytes, SeqCst);
+        let bytes_before = self.bytes.swap(bytes, SeqCst);
         self.noted_at_ns.store(time::monotonic_ns(), SeqCst);
         if bytes > 0
             && !self.is_listed.swap(true, SeqCst)
             && let Some(all) = self.all.upgrade()
         {
-            let mut all = all.lock();
+            let mut listed = all.listed.lock();
             // Without `maxmemory` nobody may ask for the bytes.
-            if all.len() == all.capacity() {
-                forget_idle(&mut all);
+            if listed.len() == listed.capacity() {
+                forget_idle(&mut listed);
             }
-            all.push(self);
+            listed.push(self.clone());
         }
+        // This comes last, so that whoever finds the growth in the sum also finds it in the list.
+        if bytes > bytes_before
+            && let Some(all) = self.all.upgrade()
+        {
+            all.grown_bytes.fetch_add(self.memory_of(bytes) - self.memory_of(bytes_before), SeqCst);
+        }
+    }
+
+    fn for_part(&self) -> Arc<dyn GrowthWatch> {
+        Arc::new(Self { all: self.all.clone(), copies: 1, ..Self::default() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use simurgh_protocol::Reply;
+
+    #[test]
+    fn a_part_of_a_reply_counts_beside_the_whole_until_it_is_dropped() {
+        let (replies, mut whole) = (LargeReplies::default(), Reply::default());
+        whole.set_watch(&replies.watch());
+        whole.bulk(&vec![7; 2_000_000]);
+        let mut part = whole.for_part();
+        part.bulk(&vec![7; 300_000]);
+        assert_eq!(replies.bytes(), size_class(whole.capacity()) + size_class(part.capacity()));
+        drop(part);
+        assert_eq!(replies.bytes(), size_class(whole.capacity()));
     }
 }

@@ -19,6 +19,9 @@ pub trait GrowthWatch: std::fmt::Debug + Send + Sync {
 
     /// Notes the size of the buffer, which is 0 for a small one.
     fn note(self: Arc<Self>, bytes: usize);
+
+    /// A new watch for a second buffer, whose memory comes on top of this one's.
+    fn for_part(&self) -> Arc<dyn GrowthWatch>;
 }
 
 impl Reply {
@@ -79,7 +82,8 @@ impl Reply {
     /// An empty buffer for a part of this one's next reply.
     #[must_use]
     pub fn for_part(&self) -> Self {
-        Self { end: self.end.saturating_sub(self.len()), growth: self.growth.clone(), ..Self::new(self.protocol) }
+        let (end, growth) = (self.end.saturating_sub(self.len()), self.growth.clone());
+        Self { end, growth, borrows_watch: true, ..Self::new(self.protocol) }
     }
 
     /// Whether so many more bytes can be written. Only a buffer that must grow looks at its end.
@@ -100,6 +104,10 @@ impl Reply {
         if capacity < WATCHED_BYTES_MIN {
             self.out.reserve_exact(capacity - self.out.len());
             return true;
+        }
+        // Most parts stay small, and so never pay for a watch of their own.
+        if std::mem::take(&mut self.borrows_watch) {
+            self.growth = self.growth.as_ref().map(|watch| watch.for_part());
         }
         // A buffer that moves is there twice for a moment.
         self.note_capacity(2 * capacity);
