@@ -62,7 +62,7 @@ impl LargeReplies {
 
 impl ReplyWatch {
     fn memory_of(&self, bytes: usize) -> usize {
-        self.copies * size_class(bytes)
+        if bytes == 0 { 0 } else { self.copies * size_class(bytes) }
     }
 }
 
