@@ -16,7 +16,6 @@ x-node: &node
   # The last snapshot can take longer than the default of 10 seconds.
   stop_grace_period: 5m
 
-# The health check reads these variables too, but not the options of a `command`.
 x-environment: &environment
   SIMURGH_REQUIREPASS: ${SIMURGH_REQUIREPASS:?set it to the password for clients}
   SIMURGH_HTTP_PORT: "9121"

@@ -6,7 +6,6 @@ services:
     build:
       context: ../..
       dockerfile: packaging/container/Dockerfile
-    # The health check reads these variables too, but not the options of a `command`.
     environment:
       SIMURGH_REQUIREPASS: ${SIMURGH_REQUIREPASS:?set it to the password for clients}
       SIMURGH_HTTP_PORT: "9121"

@@ -1,5 +1,7 @@
 //! `simurgh health`: pings the server that a configuration describes. A container image needs no other client for that.
 
+mod container;
+
 use crate::connection::{Connection, Dialer, Place};
 use crate::load::load;
 use crate::remote::{RemoteInfo, text_of};
@@ -14,15 +16,22 @@ use std::os::unix::ffi::OsStringExt;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+const ASKS_FOR_PASSWORD: &str = "the server answers and asks for a password";
 
 /// The line to print for a healthy server, or the reason why it is not healthy.
 pub fn check(mut sources: Sources) -> Result<&'static str> {
+    let has_arguments = sources.file.is_some() || sources.stdin || !sources.options.is_empty();
     let user = take_option(&mut sources, b"user").unwrap_or_default();
     let password = take_option(&mut sources, b"pass");
-    let settings = &load(&sources)?.settings;
+    let own_settings = &load(&sources)?.settings;
     let password = password.or_else(|| std::env::var_os("REDISCLI_AUTH").map(OsStringExt::into_vec));
+    let password = password.or_else(|| Some(own_settings.text(ConfigKey::RequirePass)).filter(|own| !own.is_empty()));
+    let server_settings = if has_arguments { None } else { container::server_settings(&sources, own_settings) };
+    let settings = server_settings.as_ref().unwrap_or(own_settings);
+    // The password that the server began with may have been replaced since, by CONFIG SET or by a user's rules.
+    let is_guess = password.is_none() && user.is_empty();
     let login = Login { user, password: password.unwrap_or_else(|| settings.text(ConfigKey::RequirePass)) };
-    let checked = async { ping(connect(settings).await?, &login).await };
+    let checked = async { ping(connect(settings).await?, &login, is_guess).await };
     core::run(async { time::timeout(TIMEOUT, checked).await })?.map_err(|_| anyhow!("no reply within {TIMEOUT:?}"))?
 }
 
@@ -74,13 +83,17 @@ fn tls_client(settings: &ConfigValues, config: &Config) -> Result<TlsClient> {
     TlsClient::load(&tls).context("cannot load the server's certificate")
 }
 
-async fn ping(mut server: Connection, login: &Login) -> Result<&'static str> {
+/// If the password `is_guess`, its refusal counts as a request for a password.
+async fn ping(mut server: Connection, login: &Login, is_guess: bool) -> Result<&'static str> {
     let mut reply = line_of(server.ask(&["PING"]).await?);
     if reply.starts_with("NOAUTH") || !login.user.is_empty() {
-        let Some(command) = login.command() else { return Ok("the server answers and asks for a password") };
+        let Some(command) = login.command() else { return Ok(ASKS_FOR_PASSWORD) };
         reply = line_of(server.ask(&command).await?);
         if reply == "OK" {
             reply = line_of(server.ask(&["PING"]).await?);
+        }
+        if is_guess && ["WRONGPASS", "NOPERM"].iter().any(|refusal| reply.starts_with(refusal)) {
+            return Ok(ASKS_FOR_PASSWORD);
         }
     }
     ensure!(reply == "PONG", "the server is not ready: {reply}");

@@ -211,6 +211,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         work: Work::Configured(Start::Health),
         details: &[
             "It takes the server's arguments and variables, and sends PING to its unixsocket, or else to its port.",
+            "Without arguments in a container, it takes those of the container's server, unless a variable replaces them.",
             "The exit code is 1 after an error reply, as while data loads, or after 5 seconds without a reply.",
             "In a group it is also 1 while the node does not count there, or has a hindrance.",
             "It logs in as --user NAME, or else as default. The password is --pass PASSWORD, REDISCLI_AUTH or requirepass.",

@@ -3,8 +3,9 @@
 use super::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, send, wait_for_reply, wait_until};
-use simurgh_tests::server::our_tool;
+use simurgh_tests::server::{HARNESS_VARIABLES, our_tool, repository};
 use std::os::unix::net::UnixDatagram;
+use std::process::Command;
 
 #[track_caller]
 fn assert_health(site: &Site, options: &str, is_healthy: bool, text: &str) {
@@ -46,6 +47,64 @@ fn health_fails_while_data_loads_and_without_a_reply() {
     assert_health(&site, "", false, "LOADING");
     site.signal("STOP");
     assert_health(&site, "", false, "no reply");
+}
+
+/// Starts the server in a container's namespaces, as process 1 or under `init`. Its port and address are arguments.
+fn start_contained(site: &mut Site, init: &[&str], arguments: &str) {
+    let unshare = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc"];
+    let loopback = repository().join("tests/gate/loopback.py");
+    site.wrap(&[&unshare[..], &["python3", loopback.to_str().unwrap()], init].concat());
+    site.spawn(arguments);
+    site.wait_for_output("Ready to accept connections");
+}
+
+/// Runs our program in the server's container. It has the default port to itself there.
+fn run_contained(site: &Site, variables: &[&str], arguments: &str) -> (bool, String) {
+    let first = std::fs::read_to_string(format!("/proc/{0}/task/{0}/children", site.pid())).unwrap();
+    let mut command = Command::new("nsenter");
+    command.args(["--target", first.trim(), "--user", "--preserve-credentials", "--net", "--pid", "--mount", "--wd"]);
+    command.arg("env").args(HARNESS_VARIABLES.map(|name| format!("-u{name}"))).args(variables);
+    let output = command.arg(&site.program).args(arguments.split_whitespace()).output().unwrap();
+    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+#[track_caller]
+fn assert_contained_health(site: &Site, variables: &[&str], options: &str, is_healthy: bool, text: &str) {
+    let (is_good, output) = run_contained(site, variables, &format!("health {options}"));
+    assert_has(&output, text);
+    assert_eq!(is_good, is_healthy);
+}
+
+#[test]
+#[ignore = "needs user namespaces and Python"]
+fn health_in_a_container_takes_the_arguments_of_the_server() {
+    let mut site = Site::new("ours");
+    start_contained(&mut site, &[], "--bind 127.0.0.2 --requirepass secret --user app on >word");
+    assert_contained_health(&site, &[], "", true, "asks for a password");
+    assert_contained_health(&site, &["SIMURGH_REQUIREPASS=secret"], "", true, "is ready");
+    assert_contained_health(&site, &["SIMURGH_REQUIREPASS=other"], "", false, "WRONGPASS");
+    assert_contained_health(&site, &["SIMURGH_PORT=1"], "", false, "cannot connect");
+    assert_contained_health(&site, &[], "--pass secret", false, "cannot connect");
+}
+
+#[test]
+#[ignore = "needs user namespaces and Python"]
+fn health_in_a_container_finds_the_file_of_a_server_under_an_init_and_outlasts_its_password() {
+    let mut site = Site::new("ours");
+    site.write("a.conf", "requirepass secret\n");
+    start_contained(&mut site, &["sh", "-c", r#""$@"; exit"#, "--"], "a.conf");
+    assert_contained_health(&site, &[], "", true, "is ready");
+    let change = format!("cli -p {} CONFIG SET requirepass other", site.address.port());
+    assert_has(&run_contained(&site, &["REDISCLI_AUTH=secret"], &change).1, "OK");
+    assert_contained_health(&site, &[], "", true, "asks for a password");
+}
+
+#[test]
+#[ignore = "needs user namespaces and Python"]
+fn health_takes_no_arguments_from_a_server_that_a_service_manager_has_started() {
+    let mut site = Site::new("ours");
+    start_contained(&mut site, &["sh", "-c", r#""$@"; exit"#, "manager"], "");
+    assert_contained_health(&site, &[], "", false, "cannot connect");
 }
 
 fn start_watched(site: &mut Site, options: &str) -> (TestClient, UnixDatagram) {
