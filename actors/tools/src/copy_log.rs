@@ -37,7 +37,8 @@ pub fn backup_arguments() -> Vec<Arg> {
 }
 
 pub fn restore_arguments() -> Vec<Arg> {
-    let forms = "A date and time, \"10 minutes ago\", seconds since 1970, or @POSITION in bytes";
+    let forms = "A date and time, \"10 minutes ago\", seconds since 1970, @POSITION in bytes, \
+                 or before-flush for the last FLUSHALL or FLUSHDB";
     let from = path_option("from", "BACKUP", "Begin with this backup of FOLDER, and add the log that was kept since");
     [vec![option("to", "MOMENT", forms).required(true), from], backup_arguments()].concat()
 }
@@ -83,7 +84,7 @@ pub fn copy_log(
     match until {
         None => warn_if_cut_off(&from, Duration::from_millis(time::wall_ms().unsigned_abs()), out)?,
         Some(Until::Second(second)) => warn_if_cut_off(&from, Duration::from_secs(second), out)?,
-        Some(Until::Position(_)) => {}
+        Some(Until::Position(_) | Until::LastFlush) => {}
     }
     let path = if inner(source) == source { target.to_owned() } else { target.join(DEFAULT_FOLDER) };
     let to = AofFolder { path, prefix: from.prefix.clone() };
@@ -107,17 +108,27 @@ pub fn copy_log(
     folder.open_like(Some(if to.path == target { &from.path } else { source }))?;
     let is_good = check_files(&to, &copied.manifest, Repair::No, out)?.0 == Condition::Good;
     ensure!(is_good, "the copy in {} is damaged. Run `simurgh check-aof {}`", target.display(), source.display());
+    tell_moment(&copied, until, out)?;
+    if let Some(warning) = warning {
+        writeln!(out, "warning: {warning}")?;
+    }
+    user_file::advice(target).iter().try_for_each(|advice| writeln!(out, "{advice}"))?;
+    if until.is_some() { to.tell_how_to_start(out) } else { to.tell_how_to_seed(target, out) }
+}
+
+fn tell_moment(copied: &FinishedCopy, until: Option<Until>, out: &mut dyn Write) -> std::io::Result<()> {
     if let Some(Until::Second(second)) = until {
         writeln!(out, "the copy holds what was written up to and including {}", date_of(second))?;
     }
     if let Some(position) = copied.position {
         writeln!(out, "the copy stands at position {position}")?;
     }
-    if let Some(warning) = warning {
-        writeln!(out, "warning: {warning}")?;
+    // An accident may have flushed several databases, or one of them twice.
+    if until == Some(Until::LastFlush) && !copied.flushes.is_empty() {
+        let positions: Vec<_> = copied.flushes.iter().map(|position| format!("@{position}")).collect();
+        writeln!(out, "the copy holds earlier flushes. For --to, the positions before them: {}", positions.join(" "))?;
     }
-    user_file::advice(target).iter().try_for_each(|advice| writeln!(out, "{advice}"))?;
-    if until.is_some() { to.tell_how_to_start(out) } else { to.tell_how_to_seed(target, out) }
+    Ok(())
 }
 
 /// Refuses a copy that has reached the end of the files, unless that is what was asked for. Returns a warning, if any.
@@ -161,13 +172,16 @@ fn copy_continued(
     if let Some(Until::Position(position)) = until {
         *position = continued.splices.joined_position(*position);
     }
-    copy_steadily(&continued.files, to, *until, &mut std::io::sink()).map_err(|error| match error.downcast_ref() {
+    let copied = copy_steadily(&continued.files, to, *until, &mut std::io::sink());
+    let mut copied = copied.map_err(|error| match error.downcast_ref() {
         Some(CopyError::Damaged { report, .. }) => anyhow!(
             "the log has a gap or damage before that moment. A full sync and appendonly no leave a gap. A file that the \
              server was writing may only look damaged, so try once more\n{report}"
         ),
         _ => error,
-    })
+    })?;
+    copied.flushes.iter_mut().for_each(|position| *position = continued.splices.original_position(*position));
+    Ok(copied)
 }
 
 /// Copies until a try succeeds, or fails for a reason other than a server that writes.

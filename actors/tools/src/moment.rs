@@ -7,12 +7,15 @@ use jiff::{Span, Timestamp, ZonedDateTime};
 use simurgh_storage::aof::until::Until;
 
 const FORMS: &str = "Write it like '2026-03-01 14:30' (local time), '2026-03-01 14:30:05 UTC', 2026-03-01T14:30:05+01:00, 14:30, \
-                     'yesterday 14:30', '10 minutes ago', seconds since 1970, or @POSITION";
+                     'yesterday 14:30', '10 minutes ago', seconds since 1970, before-flush, or @POSITION";
 
 /// Reads a moment. Times without a zone are in the zone of `now`.
 pub fn parse(text: &str, now: &ZonedDateTime) -> anyhow::Result<Until> {
     let text = text.trim();
     let unreadable = || format!("--to '{text}' is not a moment. {FORMS}");
+    if text == "before-flush" {
+        return Ok(Until::LastFlush);
+    }
     if let Some(digits) = text.strip_prefix('@') {
         return digits.parse().ok().map(Until::Position).with_context(unreadable);
     }

@@ -72,6 +72,12 @@ impl Splices {
         let shifted = passed.last().map_or(position, |(original, joined)| joined + (position - original));
         later.first().map_or(shifted, |(_, joined)| shifted.min(*joined))
     }
+
+    /// Where a position of the joined log lies in the server's.
+    pub fn original_position(&self, position: u64) -> u64 {
+        let passed = self.0.iter().rfind(|(_, joined)| *joined <= position);
+        passed.map_or(position, |(original, joined)| original + (position - joined))
+    }
 }
 
 impl Cut {

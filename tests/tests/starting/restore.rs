@@ -174,3 +174,29 @@ fn the_refusal_of_a_time_names_the_position_before_a_flush() {
     tool(&["restore", "--to", refusal.split_whitespace().last().unwrap(), &data, &copy]);
     assert_eq!(run(&started_on("ours", &[], &files_in(copy.as_ref())), "GET key"), "late");
 }
+
+#[test]
+fn the_data_before_the_last_flush_is_restored_without_a_time() {
+    for engine in ["none", "fjall"] {
+        let options = ["--aof-timestamp-enabled", "no", "--repl-log-retention", "3600", "--storage-engine", engine];
+        let server = start_program("ours", &options);
+        let [data, backup, last, first, continued] =
+            ["", "backup", "last", "first", "continued"].map(|name| at(&server, name));
+        let value_in = |copy: &str| run(&started_on("ours", &options, &files_in(copy.as_ref())), "GET key");
+        run(&server, "SET key early\nWAITAOF 1 0 0");
+        tool(&["backup", &data, &backup]);
+        assert_says(&failing_tool(&["restore", "--to", "before-flush", &data, &last]), &["no FLUSHALL or FLUSHDB"]);
+
+        run(&server, "FLUSHDB\nSET key late\nMULTI\nSET key torn\nFLUSHALL\nEXEC\nSET key after\nWAITAOF 1 0 0");
+        let output = tool(&["restore", "--to", "before-flush", &data, &last]);
+        assert_eq!(value_in(&last), "late");
+        let earlier: Vec<_> = output.split_whitespace().filter(|word| word.starts_with('@')).collect();
+        assert_eq!(earlier.len(), 1, "{output}");
+        tool(&["restore", "--to", earlier[0], &data, &first]);
+        assert_eq!(value_in(&first), "early");
+
+        rewrite(&server);
+        tool(&["restore", "--to", "before-flush", "--from", &backup, &data, &continued]);
+        assert_eq!(value_in(&continued), "late");
+    }
+}

@@ -15,6 +15,9 @@ pub enum Until {
     Second(u64),
     /// Up to this position.
     Position(u64),
+    /// Up to the last FLUSHALL or FLUSHDB. Only the end shows which one that is, so a search finds no place for it.
+    /// [`CutPointFinder::take_flushes`] gives the position for a second search.
+    LastFlush,
 }
 
 /// Why no place was found.

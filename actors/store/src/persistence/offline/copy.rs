@@ -14,7 +14,7 @@ use simurgh_storage::aof::until::{CutPoint, CutPointFinder, Until};
 use simurgh_storage::cold::Root;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 
-/// How many flushes a refusal names.
+/// How many flushes a refusal or a copy names.
 const FLUSHES_NAMED: usize = 5;
 
 /// A folder on a disk.
@@ -40,6 +40,11 @@ pub enum CopyError {
     NoTimes(UndatedMoment),
     #[error("the files have no positions because another server wrote them. Use --to with a date")]
     NoPositions,
+    #[error(
+        "Simurgh has written no FLUSHALL or FLUSHDB to these files. If a rewrite or a checkpoint has followed it, use an older \
+         backup, which --from continues"
+    )]
+    NoFlush,
     #[error("{path} cannot be copied; examine it with `simurgh check-aof`\n{report}")]
     Damaged { path: String, report: String },
     #[error(transparent)]
@@ -81,6 +86,8 @@ pub struct FinishedCopy {
     pub position: Option<u64>,
     /// Whether it holds everything: no moment was given, or the files end before it.
     pub is_whole: bool,
+    /// The positions before the last flushes that it holds, if a moment was given.
+    pub flushes: Vec<u64>,
 }
 
 /// Copies the files that `manifest` names into the existing folder `target`, up to a moment if one is given. A server may be
@@ -92,8 +99,11 @@ pub async fn copy_log(
     source: DiskFolder<'_>,
     target: DiskFolder<'_>,
     (manifest, root): (&Manifest, Option<&Root>),
-    until: Option<Until>,
+    mut until: Option<Until>,
 ) -> Result<FinishedCopy, CopyError> {
+    if until == Some(Until::LastFlush) {
+        until = Some(CopyPlan::make(source, manifest, root, until).await?.last_flush()?);
+    }
     let plan = CopyPlan::make(source, manifest, root, until).await?;
     let checked = plan.check(until);
     planted!(LateRestore, let checked = Ok(()));
@@ -116,7 +126,8 @@ pub async fn copy_log(
     kept.set_end(end.filter(|end| plan.cut.is_none() && Some(*end) < plan.position));
     kept.lineage = manifest.lineage;
     kept.has_foreign_rules = manifest.has_foreign_rules;
-    Ok(FinishedCopy { manifest: kept, position: plan.position, is_whole: plan.cut.is_none() })
+    let flushes = plan.flushes.into_iter().filter(|flush| Some(*flush) < plan.position).collect();
+    Ok(FinishedCopy { manifest: kept, position: plan.position, is_whole: plan.cut.is_none(), flushes })
 }
 
 fn path((_, folder): DiskFolder<'_>, file: &ManifestFile) -> String {
@@ -201,6 +212,13 @@ impl CopyPlan {
         }
         self.may_be_later = finder.may_be_later();
         Ok(())
+    }
+
+    /// The position before the last flush, from a plan that has searched all files.
+    fn last_flush(&self) -> Result<Until, CopyError> {
+        // Another server's files may hold a later flush, which has no position.
+        self.position.ok_or(CopyError::NoPositions)?;
+        self.flushes.last().copied().map(Until::Position).ok_or(CopyError::NoFlush)
     }
 
     /// Refuses a copy that may hold data from after the moment.
