@@ -6,7 +6,7 @@
 use crate::cluster::figures::counted;
 use crate::folder::{cannot, shell_word};
 use crate::remote::{RemoteServer, text_of};
-use crate::reply_fields::items_of;
+use crate::reply_fields::{field, items_of};
 use anyhow::{Context as _, Result, anyhow};
 use simurgh_cluster::group::{STATE_FILE, SavedState};
 use simurgh_protocol::acl::{AclUser, AclUsers, ChannelDefault};
@@ -43,17 +43,29 @@ impl UserFile {
             read => read.with_context(|| cannot("read", &path))?,
         };
         let state = SavedState::decode(&bytes).map_err(|fault| anyhow!("{} {fault}", path.display()))?;
-        // A deleted user is switched off, because a configuration that still declares it would bring it back.
-        let line = |(name, rules): (&Vec<u8>, &Option<Vec<u8>>)| {
-            [&b"user "[..], name, rules.as_deref().unwrap_or(b" off")].concat()
+        let line = |(name, rules): (&Vec<u8>, &Option<Vec<u8>>)| match rules {
+            Some(rules) => Some([&b"user "[..], name, rules].concat()),
+            None => line_of_deleted(name),
         };
-        let lines: Vec<_> = state.users().iter().map(line).collect();
+        let lines: Vec<_> = state.users().iter().filter_map(line).collect();
         Self::parse(STATE_FILE, &lines.join(&b'\n'))
     }
 
-    pub async fn of_server(server: &mut RemoteServer) -> Result<Self> {
+    /// The users of a cluster's node. Warns if the node does not name the deleted ones, as a node of 0.4.0 does not.
+    pub async fn of_cluster(server: &mut RemoteServer, out: &mut dyn Write) -> Result<Self> {
         let listed = server.ask(&["ACL", "LIST"]).await?;
-        let lines: Vec<_> = items_of(&listed).iter().map(bytes_of).collect();
+        let inventory = server.exchange(&["CLUSTER", "INVENTORY"]).await?;
+        let deleted = field(&inventory, "deleted_users");
+        if *deleted == Value::Null {
+            let address = &server.url.address;
+            writeln!(out, "warning: {address} does not name its deleted users. Remove them from the configuration.")?;
+        }
+        let mut lines: Vec<_> = items_of(&listed).iter().map(bytes_of).collect();
+        for name in items_of(deleted).iter().map(bytes_of) {
+            // A user may have been deleted between the two replies.
+            let is_listed = lines.iter().any(|line| line.split(|byte| *byte == b' ').nth(1) == Some(&name));
+            lines.extend(line_of_deleted(&name).filter(|_| !is_listed));
+        }
         let mut users = Self::parse("ACL LIST", &lines.join(&b'\n'))?;
         let untouched = AclUsers::new(b"").default_user().line();
         users.0.retain(|user| user.line() != untouched);
@@ -99,6 +111,13 @@ impl UserFile {
         }
         Ok(())
     }
+}
+
+/// A deleted user is switched off, because a configuration that still declares it would bring it back.
+/// Returns `None` for a name that no user can have: ACL DELUSER takes any name, and a group remembers it.
+fn line_of_deleted(name: &[u8]) -> Option<Vec<u8>> {
+    let is_possible = AclUser::new(name, ChannelDefault::None).is_ok();
+    is_possible.then(|| [b"user ", name, b" off"].concat())
 }
 
 fn bytes_of(reply: &Value) -> Vec<u8> {

@@ -2,7 +2,7 @@
 
 use super::local::{LocalCluster, keys_below};
 use simurgh_protocol::HashSlot;
-use simurgh_tests::kit::{ask_ok, assert_has, failing_tool, tool, wait_for_info, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, failing_tool, tool, wait_for_info, wait_until};
 use std::fs;
 use std::path::Path;
 
@@ -60,6 +60,19 @@ fn a_backup_has_the_users_that_its_own_user_may_list() {
     assert_has(&tool(&["cluster", "restore", &folder, &target.address(1)]), &format!("simurgh import {users} ADDRESS"));
     tool(&["import", &users, &target.address(1)]);
     wait_until("the other group has the user", || target.ask(2, "ACL LIST") == source.ask(1, "ACL LIST"));
+}
+
+#[test]
+fn a_deleted_user_of_the_configuration_does_not_come_back() {
+    let [source, target] = [(); 2].map(|()| LocalCluster::start_with(1, 1, "user gone on >revoked +@all"));
+    assert_eq!(source.ask(1, "ACL DELUSER gone"), "1");
+    ask_ok(&mut source.client(1), &["ACL", "DELUSER", "no such name"]);
+    let (folder, users) = (source.path("backup"), source.path("backup/users.acl"));
+    let output = tool(&["cluster", "backup", &source.address(1), &folder]);
+    assert!(!output.contains("warning"), "{output}");
+    assert_eq!(target.ask(1, "AUTH gone revoked"), "OK");
+    assert_has(&tool(&["import", &users, &target.address(1), "--replace"]), "Imported 1 user");
+    assert_has(&ask(&mut target.client(1), "AUTH gone revoked"), "WRONGPASS");
 }
 
 #[test]

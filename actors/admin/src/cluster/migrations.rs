@@ -40,7 +40,7 @@ fn state_and_message(migration: &Migration) -> (&'static str, &str) {
 }
 
 /// A map whose texts stand before its numbers.
-pub(super) fn write_map(reply: &mut Reply, texts: &[(&str, impl AsRef<[u8]>)], numbers: &[(&str, u64)]) {
+fn write_map(reply: &mut Reply, texts: &[(&str, impl AsRef<[u8]>)], numbers: &[(&str, u64)]) {
     reply.map(texts.len() + numbers.len());
     texts.iter().for_each(|(name, text)| text_field(reply, name, text));
     numbers.iter().for_each(|(name, number)| number_field(reply, name, *number));

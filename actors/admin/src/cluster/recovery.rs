@@ -1,11 +1,11 @@
 //! CLUSTER INVENTORY and CLUSTER RECOVER, on which `simurgh cluster recover` and the other tools rest.
 
-use super::migrations::write_map;
 use super::view;
 use crate::group::give_order;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{NodeRole, Order};
 use simurgh_node::client::Client;
+use simurgh_node::replies::{bulk_array, number_field, text_field};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::shard::contents::keys_in;
@@ -38,7 +38,14 @@ pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards)
         ("keys", keys_in(&node.store.layout, shards, &SlotSet::all())),
         ("stray_keys", keys_in(&node.store.layout, shards, &strays)),
     ];
-    write_map(&mut client.reply, &texts, &numbers);
+    let users = view.map.iter().flat_map(|map| &map.users);
+    let deleted_users: Vec<_> = users.filter(|(_, rules)| rules.is_none()).map(|(name, _)| name).collect();
+    let reply = &mut client.reply;
+    reply.map(texts.len() + numbers.len() + 1);
+    texts.iter().for_each(|(name, text)| text_field(reply, name, text));
+    numbers.iter().for_each(|(name, number)| number_field(reply, name, *number));
+    reply.bulk(b"deleted_users");
+    bulk_array(reply, deleted_users);
     Ok(())
 }
 

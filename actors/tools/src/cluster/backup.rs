@@ -62,8 +62,8 @@ async fn fill(folder: &Path, survey: &Survey, access: &GroupAccess, out: &mut dy
         let (keys, slots) = (counted(keys, "key"), ranges_text(&part.slots));
         writeln!(out, "{}: {keys} of {}, {}, slots {slots}", part.file, group.name(), size_text(bytes))?;
     }
-    let users = async { UserFile::of_server(&mut access.connect(access.entry()).await?).await };
-    user_file::add_to_backup(folder, users.await, out)?;
+    let users = async { UserFile::of_cluster(&mut access.connect(access.entry()).await?, out).await }.await;
+    user_file::add_to_backup(folder, users, out)?;
     manifest.write(folder)?;
     File::open(parent_of(folder))?.sync_all()?;
     Ok((total, after))
