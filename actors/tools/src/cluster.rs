@@ -67,6 +67,8 @@ pub fn arguments() -> Vec<Arg> {
         option("slots", "RANGES", "With restore: only these slots, as in 0-99,105. Keys that exist stay"),
         option("group", "NODE", "With restore: only the slots of this node's group. Keys that exist stay")
             .conflicts_with("slots"),
+        switch("resume", "With restore: go on after a restore that failed. Keys that exist stay")
+            .conflicts_with_all(["slots", "group"]),
         switch("skip-room-check", "With restore: go on although the estimate says that a group has no room"),
     ];
     [own, shared_arguments()].concat()
@@ -112,6 +114,7 @@ fn check_options(matches: &ArgMatches, action: &str) -> Result<()> {
         ("--command", "restart"),
         ("--slots", "restore"),
         ("--group", "restore"),
+        ("--resume", "restore"),
         ("--skip-room-check", "restore"),
     ];
     check_owners(matches, "cluster", &owners)?;
@@ -159,6 +162,7 @@ fn selection(matches: &ArgMatches) -> Result<Selection<'_>> {
             Selection::Slots(slots.context("write --slots as in 0-99,105")?)
         }
         (None, Some(node)) => Selection::Group(node),
+        (None, None) if matches.get_flag("resume") => Selection::Rest,
         (None, None) => Selection::All,
     })
 }

@@ -155,3 +155,24 @@ fn a_restore_that_does_not_fit_writes_nothing() {
     assert_eq!(cluster.ask_all("DBSIZE"), ["0", "0"]);
     assert_has(&failing_tool(&words), "may hold a part of the backup");
 }
+
+#[test]
+fn a_restore_that_fails_midway_is_resumed() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let (folder, keys, mut router) = (cluster.path("backup"), keys_below(16384, 400), cluster.router());
+    router.fill(&keys, 40_000);
+    // A refill of slots would leave this index out.
+    assert_eq!(cluster.ask(1, "FT.CREATE brief PREFIX 1 doc: TEMPORARY 3600 SCHEMA title TEXT"), "OK");
+    tool(&["cluster", "backup", &cluster.address(1), &folder]);
+    cluster.ask_all("FLUSHALL");
+    cluster.ask(2, "CONFIG SET maxmemory 4mb");
+    let address = cluster.address(1);
+    assert_has(&failing_tool(&["cluster", "restore", &folder, &address, "--skip-room-check"]), "with --resume");
+    cluster.ask(2, "CONFIG SET maxmemory 0");
+    assert_has(&failing_tool(&["cluster", "restore", &folder, &address]), "must be empty");
+    assert_has(&tool(&["cluster", "restore", &folder, &address, "--resume"]), "of the backup already");
+    router.assert_filled(&keys);
+    // The failure may also come after the last step.
+    assert_has(&tool(&["cluster", "restore", &folder, &address, "--resume"]), "had 400 keys of the backup already");
+    assert_eq!(cluster.ask(1, "FT._LIST"), "brief");
+}

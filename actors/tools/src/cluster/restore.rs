@@ -5,6 +5,7 @@ use super::figures::{counted, ranges_text};
 use super::manifest::BackupManifest;
 use super::progress::Progress;
 use super::survey::Survey;
+use crate::folder::shell_word;
 use crate::group::access::GroupAccess;
 use crate::import::source::Source;
 use crate::import::tally::{Tally, brought};
@@ -18,13 +19,15 @@ use std::path::Path;
 
 const REFUSED: &str = "nothing was restored";
 const PARTIAL_ADVICE: &str =
-    "The cluster may hold a part of the backup. Send FLUSHALL to each primary before you try again";
+    "The cluster may hold a part of the backup. Remove the cause, and run the command with --resume for the rest";
 const REFILL_ADVICE: &str = "The slots may hold a part of the backup. Run the command again for the rest";
 
 /// What is restored.
 pub enum Selection<'a> {
     /// Everything, into an empty cluster.
     All,
+    /// Everything, into a cluster that has a part of it from a restore that failed.
+    Rest,
     /// These slots, into a cluster that may be in use.
     Slots(SlotSet),
     /// The same for the slots of this node's group.
@@ -35,7 +38,7 @@ impl Selection<'_> {
     /// Leaves only the chosen slots in the manifest.
     fn narrow(&self, manifest: &mut BackupManifest, survey: &Survey) -> Result<Purpose> {
         let chosen = match self {
-            Self::All => return Ok(Purpose::Restore),
+            Self::All | Self::Rest => return Ok(Purpose::Restore),
             Self::Slots(slots) => slots,
             Self::Group(name) => {
                 let group = survey.groups.iter().find(|group| group.nodes.iter().any(|node| node.is_called(name)));
@@ -63,7 +66,8 @@ pub async fn restore(
     let survey = Survey::take(access).await.context(REFUSED)?;
     let purpose = selection.narrow(&mut manifest, &survey)?;
     let is_refill = purpose != Purpose::Restore;
-    check_target(&survey, &manifest, is_refill).context(REFUSED)?;
+    let must_be_empty = matches!(selection, Selection::All);
+    check_target(&survey, &manifest, must_be_empty).context(REFUSED)?;
     let groups = counted(survey.chart.owners().filter(|group| purpose.concerns(&group.slots)).count(), "group");
 
     let mut progress = Progress::new(out);
@@ -73,7 +77,7 @@ pub async fn restore(
     let plan = import.plan(&mut progress).await.context(REFUSED)?;
     // Reading may have taken long.
     let survey = Survey::take_when_settled(access).await.context(REFUSED)?;
-    check_target(&survey, &manifest, is_refill).context(REFUSED)?;
+    check_target(&survey, &manifest, must_be_empty).context(REFUSED)?;
 
     let mut tally = Tally::default();
     let advice = if is_refill { REFILL_ADVICE } else { PARTIAL_ADVICE };
@@ -85,7 +89,11 @@ pub async fn restore(
     }
     if tally.existing > 0 {
         let keys = counted(tally.existing, "key");
-        ensure!(is_refill, "a client has written {keys} of the backup meanwhile. {advice}");
+        let word = shell_word(&folder.to_string_lossy());
+        ensure!(
+            !must_be_empty,
+            "a client has written {keys} of the backup meanwhile. To overwrite them: simurgh import {word} ADDRESS --replace"
+        );
         progress.say(&format!("The cluster had {keys} of the backup already, and has kept its own values."));
     }
     let restored = brought(tally.imported, &plan);
@@ -94,17 +102,17 @@ pub async fn restore(
     Ok(())
 }
 
-fn check_target(survey: &Survey, manifest: &BackupManifest, is_refill: bool) -> Result<()> {
+fn check_target(survey: &Survey, manifest: &BackupManifest, must_be_empty: bool) -> Result<()> {
     survey.check_at_rest()?;
     for part in &manifest.0 {
         let unowned = survey.chart.unowned().intersection(&part.slots);
         ensure!(unowned.is_empty(), "no group owns the slots {}. See CLUSTER ADDSLOTSRANGE", ranges_text(&unowned));
     }
-    for group in survey.groups.iter().filter(|_| !is_refill) {
+    for group in survey.groups.iter().filter(|_| must_be_empty) {
         let keys = group.serving_info()?.keys();
         ensure!(
             keys == 0,
-            "the cluster must be empty, and {} has {}. See --slots and --group",
+            "the cluster must be empty, and {} has {}. See --resume, --slots and --group",
             group.name(),
             counted(keys, "key")
         );
