@@ -1,4 +1,4 @@
-//! `simurgh seed BACKUP FOLDER`: puts a backup into a data folder that has never been used.
+//! `simurgh seed BACKUP FOLDER`: puts a backup into a data folder that holds no data.
 //!
 //! It can run before every start of a server, as in an init container. The copy gets its name only when it is whole.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
@@ -6,7 +6,7 @@
 use crate::argument_kinds::{option, path_argument, required_path, text};
 use crate::convert::{Conversion, convert_to_log};
 use crate::copy_log::copy_log;
-use crate::folder::{DEFAULT_FOLDER, cannot, inner, names_in, read_front};
+use crate::folder::{AofFolder, DEFAULT_FOLDER, DEFAULT_PREFIX, cannot, inner, names_in, read_front};
 use crate::{moving, user_file};
 use anyhow::{Context as _, Result, ensure};
 use clap::{Arg, ArgMatches};
@@ -15,6 +15,12 @@ use std::io::{self, Write};
 use std::path::Path;
 
 const UNFINISHED: &str = "temp-seed";
+/// These count as data whatever is in them, because a server would load them or report their damage.
+const DEFAULT_NAMES: [&str; 4] = [DEFAULT_FOLDER, DEFAULT_PREFIX, "dump.rdb", "cluster"];
+/// How a snapshot or an append-only file begins.
+const DATA_STARTS: [&str; 4] = ["REDIS", "VALKEY", "*", "#TS:"];
+/// Parts of the names of files that a server has set aside, and never loads.
+const SET_ASIDE: [&str; 3] = [".aside-", ".kept-", ".before-engine"];
 /// The ends of the names of certificates and settings, which an operator may have put back already.
 const SETTINGS: [&str; 5] = [".crt", ".key", ".pem", ".conf", ".acl"];
 
@@ -56,12 +62,7 @@ fn seed(
     // A server takes the same lock.
     let held = File::open(folder).with_context(|| cannot("open", folder))?;
     ensure!(!matches!(held.try_lock(), Err(TryLockError::WouldBlock)), "a server is running on {}", folder.display());
-    // File systems put such entries on a new volume.
-    let is_of_volume = |name: &str| name == "lost+found" || name.starts_with('.');
-    let is_content = |name: &String| {
-        !is_of_volume(name) && !SETTINGS.iter().any(|end| name.ends_with(end)) && !is_log_or_pid(&folder.join(name))
-    };
-    if let Some(name) = names_in(folder)?.into_iter().find(is_content) {
+    if let Some(name) = names_in(folder)?.into_iter().find(|name| is_data(folder, name)) {
         return Ok(writeln!(out, "nothing is copied: {} holds {name} already", folder.display())?);
     }
     let unfinished = folder.join(UNFINISHED);
@@ -79,10 +80,24 @@ fn seed(
     Ok(user_file::advice(backup).iter().try_for_each(|advice| writeln!(out, "{advice}"))?)
 }
 
-/// Whether this is a text log or a pid file. `appendfilename` and `dbfilename` can give data such a name, so the content counts too.
-fn is_log_or_pid(path: &Path) -> bool {
-    let is_data = |front: &[u8]| ["*", "#", "REDIS", "VALKEY"].iter().any(|start| front.starts_with(start.as_bytes()));
-    path.extension().is_some_and(|extension| extension == "log" || extension == "pid")
-        && path.is_file()
-        && read_front(path, 8).is_ok_and(|front| !is_data(&front))
+/// Whether a server could start on this entry. Settings can give data any name, so the content counts too. What cannot be read
+/// may be data.
+fn is_data(folder: &Path, name: &str) -> bool {
+    if DEFAULT_NAMES.contains(&name) {
+        return true;
+    }
+    // File systems put such entries on a new volume.
+    let is_of_volume = name == "lost+found" || name.starts_with('.');
+    if is_of_volume
+        || SET_ASIDE.iter().any(|part| name.contains(part))
+        || SETTINGS.iter().any(|end| name.ends_with(end))
+    {
+        return false;
+    }
+    let path = folder.join(name);
+    if path.is_dir() {
+        return !AofFolder::all_in(&path).is_ok_and(|logs| logs.is_empty());
+    }
+    let is_other = |front: Vec<u8>| !DATA_STARTS.iter().any(|start| front.starts_with(start.as_bytes()));
+    path.is_file() && !read_front(&path, 8).is_ok_and(is_other)
 }

@@ -13,14 +13,20 @@ fn a_backup_or_a_snapshot_fills_a_new_folder_and_never_a_used_one() {
         assert_eq!([ask(&mut client, "SET count 1"), ask(&mut client, "SAVE")], ["OK", "OK"]);
         assert_has(&tool(&["backup", &path(""), &path("backup")]), "To restore it: simurgh seed");
         let folder = path("new");
-        for leftover in ["new/lost+found", "new/temp-seed/interrupted"] {
+        for leftover in ["new/lost+found", "new/temp-seed/interrupted", "new/index-hints", "new/renamed"] {
             fs::create_dir_all(path(leftover)).unwrap();
         }
-        fs::write(path("new/data.log"), "*1\r\n").unwrap();
-        assert_has(&tool(&["seed", &path(source), &folder]), "holds data.log already");
-        for name in ["new/node.key", "new/data.log", "new/simurgh.pid"] {
-            fs::write(path(name), "1").unwrap();
+        let data = [("data.log", "*1\r\n"), ("cache", "REDIS0011"), ("dump.rdb", ""), ("renamed/log.manifest", "file")];
+        for (name, content) in data {
+            let (file, entry) = (format!("{folder}/{name}"), name.split('/').next().unwrap());
+            fs::write(&file, content).unwrap();
+            assert_has(&tool(&["seed", &path(source), &folder]), &format!("holds {entry} already"));
+            fs::remove_file(file).unwrap();
         }
+        for name in ["new/node.key", "new/audit.log.1", "new/simurgh.pid", "new/notes", "new/index-hints/1.hnsw"] {
+            fs::write(path(name), "# 1").unwrap();
+        }
+        fs::write(path("new/dump.rdb.kept-1234"), "REDIS0011").unwrap();
         assert_has(&failing_tool(&["seed", &path("missing"), &folder]), "missing");
 
         let seed = ["seed", &path(source), &folder];
