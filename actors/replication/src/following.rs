@@ -31,6 +31,7 @@ async fn follow(order: &LinkOrder) {
     let (mut pause, mut logged) = (RETRY.0, String::new());
     let mut may_reload = true;
     let mut undo_attempts = UndoAttempts::default();
+    ForeignPrimary { node, epoch }.inherit_repair();
     while !node.store.shutdown.is_asked() {
         let offset = node.store.stream.head().offset;
         let Err(error) = attempt(order, &mut may_reload, &mut undo_attempts).await else { continue };

@@ -88,7 +88,16 @@ impl ForeignPrimary<'_> {
         Ok(())
     }
 
-    /// Ends the link for a full sync, if a write of a primary of ours has failed here and the last such sync is long enough ago.
+    /// Notes that a full sync is due, if writes have failed here before an upgrade or under another primary, and no loss is accepted.
+    pub fn inherit_repair(self) {
+        let live = self.node.configuration.current();
+        let must_be_whole = live.config.replication.is_read_only && Accepted::by(&live.settings) == Accepted::Nothing;
+        if must_be_whole && self.node.store.stream.dropped_writes() > 0 {
+            self.with_upstream(|upstream| upstream.needs_repair = true);
+        }
+    }
+
+    /// Ends the link for a full sync, if one is due for a failed write and the last such sync is long enough ago.
     /// Otherwise returns whether such a sync is still to come.
     pub async fn repair_if_due(self) -> Result<bool, LinkError> {
         let store = &self.node.store;

@@ -93,3 +93,25 @@ fn a_writable_replica_still_frees_its_local_keys() {
     wait_for_reply(&mut connect(&replica), "DBSIZE", "1");
     assert_eq!(info(&mut connect(&replica), "slave_expires_tracked_keys"), "1");
 }
+
+#[test]
+fn a_replica_that_lacks_a_write_is_repaired_after_an_upgrade_and_after_a_new_link() {
+    let primary = start_program("ours", &["--repl-diskless-sync-delay", "0", "--enable-debug-command", "yes"]);
+    let replica = start_program("ours", &["--replicaof", "127.0.0.1", &primary.address.port().to_string()]);
+    let mut writer = connect(&primary);
+    replicate_a_write(&primary, &replica);
+    let follow_anew = || {
+        ask_ok(&mut connect(&replica), &format!("REPLICAOF localhost {}", primary.address.port()));
+    };
+    ask_ok(&mut writer, "DEBUG REPLICATE nosuch");
+    wait_for_info(&mut writer, "sync_full", "2");
+    for (change, full_syncs) in [(&(|| drop(upgrade(&replica))) as &dyn Fn(), "3"), (&follow_anew, "4")] {
+        replicate_a_write(&primary, &replica);
+        // This one comes too soon after the last repair to cause another.
+        ask_ok(&mut writer, "DEBUG REPLICATE nosuch");
+        wait_for_info(&mut connect(&replica), "replica_dropped_writes", "1");
+        change();
+        wait_for_info(&mut writer, "sync_full", full_syncs);
+        wait_for_info(&mut connect(&replica), "replica_dropped_writes", "0");
+    }
+}

@@ -113,7 +113,7 @@ pub struct Upstream {
     pub is_ours: Option<bool>,
     /// The primary's writes that have failed here, until they are accepted.
     pub dropped: Verdict,
-    /// A write of a primary of ours has failed here, and no full sync has followed yet.
+    /// A write has failed here, and the full sync that repairs it has not followed yet.
     pub needs_repair: bool,
     /// When the last full sync for that reason was asked for.
     pub repaired_ns: Option<u64>,
