@@ -38,8 +38,8 @@ pub struct Reply {
     /// The watch is that of the buffer of which this one is a part.
     borrows_watch: bool,
     attached_bytes: usize,
-    /// The memory of the chunks among the attachments.
-    chunk_bytes: usize,
+    /// The memory of the attachments that nobody else holds.
+    owned_bytes: usize,
     takes_attachments: bool,
 }
 
@@ -62,7 +62,7 @@ impl Reply {
             growth: None,
             borrows_watch: false,
             attached_bytes: 0,
-            chunk_bytes: 0,
+            owned_bytes: 0,
             takes_attachments: false,
         }
     }

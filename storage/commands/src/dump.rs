@@ -30,12 +30,15 @@ const RECORD_FIELDS_MAX: usize = 256;
 /// `DUMP key`: the payload, or null.
 pub fn dump(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
-    let Some(entry) = cx.read(&key) else {
-        cx.reply.null();
+    let (entry, reply) = cx.lookup(&key);
+    let Some(entry) = entry else {
+        reply.null();
         return Ok(());
     };
     // A payload is rarely larger than the value in memory, so it is not moved while it grows.
-    let mut payload = Vec::with_capacity(entry.memory());
+    let bytes = entry.memory();
+    reply.expect_string(bytes);
+    let mut payload = Vec::with_capacity(bytes);
     let copy = crate::series::copy_without_links(entry);
     write_payload(&mut payload, copy.as_ref().map_or(entry, Entry::view));
     copy.into_iter().for_each(Entry::free);

@@ -273,6 +273,28 @@ fn a_large_reply_of_a_small_value_evicts_no_key() {
 }
 
 #[test]
+fn a_large_dump_that_is_being_read_evicts_no_key() {
+    let options = "--appendonly no --maxmemory-policy allkeys-lru --rdbcompression no --enable-debug-command yes";
+    let server = start(&options.split(' ').collect::<Vec<_>>());
+    let mut client = connect(&server);
+    let fill = "for i = 1, 2000 do local words = {} for j = 1, 250 do words[j] = redis.sha1hex(i * 250 + j) end \
+        redis.call('RPUSH', 'list', table.concat(words)) end return 1";
+    assert_eq!(ask(&mut client, &["EVAL", fill, "0"]), "1");
+    assert_eq!(ask(&mut client, "DEBUG POPULATE 1000 key 1000"), "OK");
+    let limit = info_number(&mut client, "used_memory") + 2_000_000;
+    assert_eq!(ask(&mut client, &format!("CONFIG SET maxmemory {limit}")), "OK");
+    let mut reader = stream(&server);
+    reader.write_all(b"DUMP list\r\nQUIT\r\n").expect("a request fits into the socket");
+    let (mut piece, mut bytes) = (vec![0; 1 << 18], 0);
+    while let count @ 1.. = reader.read(&mut piece).expect("the reply") {
+        bytes += count;
+        assert_eq!(ask(&mut client, "SET key value"), "OK");
+    }
+    assert!(bytes > 15_000_000, "{bytes}");
+    assert_eq!(info_number(&mut client, "evicted_keys"), 0);
+}
+
+#[test]
 fn a_write_whose_reply_is_cut_is_whole() {
     for limit in [["--client-output-buffer-limit", "normal 1mb 0 0"], ["--maxmemory-clients", "3mb"]] {
         let server = start(&limit);

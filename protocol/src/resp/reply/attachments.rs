@@ -18,8 +18,8 @@ pub(super) struct Attachment {
     /// The offset in the reply's buffer that they precede.
     at: usize,
     bytes: SharedBytes,
-    /// They are the end of a chunk, whose memory goes with them.
-    ends_chunk: bool,
+    /// Their buffer is freed with them, because they are the end of a chunk or were built for this reply.
+    owns_memory: bool,
 }
 
 impl Reply {
@@ -30,6 +30,15 @@ impl Reply {
 
     /// A bulk string, attached if that is allowed and copied otherwise.
     pub fn bulk_shared(&mut self, bytes: SharedBytes) {
+        self.attach(bytes, false);
+    }
+
+    /// The same for a string that nobody else holds, so that its memory counts as the reply's.
+    pub fn bulk_owned(&mut self, bytes: Vec<u8>) {
+        self.attach(bytes.into(), true);
+    }
+
+    fn attach(&mut self, bytes: SharedBytes, owns_memory: bool) {
         if !self.takes_attachments || bytes.is_empty() {
             return self.bulk(&bytes);
         }
@@ -38,7 +47,8 @@ impl Reply {
         }
         write_header(&mut self.out, b'$', bytes.len());
         self.attached_bytes += bytes.len();
-        self.attachments.push_back(Attachment { at: self.out.len(), bytes, ends_chunk: false });
+        self.owned_bytes += if owns_memory { bytes.capacity() } else { 0 };
+        self.attachments.push_back(Attachment { at: self.out.len(), bytes, owns_memory });
         self.out.extend_from_slice(b"\r\n");
     }
 
@@ -75,7 +85,12 @@ impl Reply {
     #[cold]
     pub(super) fn drop_attachments_after(&mut self, offset: usize) {
         self.attached_bytes -= self.attached_after(offset);
-        self.attachments.truncate(self.attachments.partition_point(|it| it.at <= offset));
+        let dropped = self.attachments.drain(self.attachments.partition_point(|it| it.at <= offset)..);
+        let freed: usize = dropped.filter(|it| it.owns_memory).map(|it| it.bytes.capacity()).sum();
+        if freed > 0 {
+            self.owned_bytes -= freed;
+            self.note_progress();
+        }
     }
 
     /// The output from offset `sent` to `end`, as far as one vectored write takes it. Unused slices are empty.
@@ -94,18 +109,18 @@ impl Reply {
 
     /// Notes that `count` bytes of [`Reply::slices`] were written. Returns how many of them were the buffer's.
     pub fn consume_slices(&mut self, sent: usize, mut count: usize) -> usize {
-        while let Some(Attachment { at, bytes, ends_chunk }) = self.attachments.front_mut() {
+        while let Some(Attachment { at, bytes, owns_memory }) = self.attachments.front_mut() {
             let attached = count.saturating_sub(*at - sent).min(bytes.len());
             bytes.advance(attached);
             self.attached_bytes -= attached;
             count -= attached;
-            if *ends_chunk {
-                self.chunk_bytes -= bytes.capacity();
+            if *owns_memory {
+                self.owned_bytes -= bytes.capacity();
             }
             if !bytes.is_empty() {
-                if *ends_chunk {
+                if *owns_memory {
                     bytes.free_front();
-                    self.chunk_bytes += bytes.capacity();
+                    self.owned_bytes += bytes.capacity();
                 }
                 return count;
             }
@@ -126,10 +141,10 @@ impl Reply {
         self.attached_bytes += end - sent;
         loop {
             let string = later.pop_front_if(|it| it.at < end);
-            let (to, ends_chunk) = string.as_ref().map_or((end, true), |it| (it.at, false));
+            let (to, owns_memory) = string.as_ref().map_or((end, true), |it| (it.at, false));
             if sent < to {
-                self.chunk_bytes += if ends_chunk { chunk.capacity() } else { 0 };
-                self.attachments.push_back(Attachment { at: 0, bytes: chunk.slice(sent..to), ends_chunk });
+                self.owned_bytes += if owns_memory { chunk.capacity() } else { 0 };
+                self.attachments.push_back(Attachment { at: 0, bytes: chunk.slice(sent..to), owns_memory });
             }
             let Some(string) = string else { break };
             sent = to;
@@ -137,7 +152,7 @@ impl Reply {
         }
         self.attachments.extend(later.into_iter().map(|it| Attachment { at: it.at - end, ..it }));
         // More memory is no progress: the watch must not take a stalled reader for an active one.
-        if self.growth.as_ref().is_some_and(|watch| watch.bytes() > self.out.capacity() + self.chunk_bytes) {
+        if self.growth.as_ref().is_some_and(|watch| watch.bytes() > self.out.capacity() + self.owned_bytes) {
             self.note_progress();
         }
     }
@@ -155,10 +170,14 @@ mod tests {
     use crate::shared_bytes::RequestBuffer;
 
     fn write(reply: &mut Reply) {
-        for text in ["first", "dropped", "the second", "", "3"] {
+        for text in ["first", "dropped", "own, dropped", "own second", "", "3"] {
             let mark = reply.len();
-            reply.bulk_shared(RequestBuffer::NONE.share_or_copy(text.as_bytes()));
-            if text == "dropped" {
+            if text.starts_with("own") {
+                reply.bulk_owned(text.into());
+            } else {
+                reply.bulk_shared(RequestBuffer::NONE.share_or_copy(text.as_bytes()));
+            }
+            if text.ends_with("dropped") {
                 reply.truncate(mark);
             }
         }
@@ -187,7 +206,7 @@ mod tests {
                     reply.drop_sent(std::mem::take(&mut sent));
                 }
             }
-            assert_eq!((&wire[..], reply.attached_bytes(), reply.chunk_bytes), (copied.bytes(), 0, 0));
+            assert_eq!((&wire[..], reply.attached_bytes(), reply.owned_bytes), (copied.bytes(), 0, 0));
         }
     }
 }

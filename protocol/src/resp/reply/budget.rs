@@ -57,9 +57,15 @@ impl Reply {
         self.note_capacity(self.out.capacity());
     }
 
+    /// Notes a string that is about to be built for this reply. The note holds until [`Reply::note_progress`].
+    #[inline]
+    pub fn expect_string(&self, bytes: usize) {
+        self.note_capacity(self.out.capacity() + bytes);
+    }
+
     #[inline]
     fn note_capacity(&self, capacity: usize) {
-        let capacity = capacity + self.chunk_bytes;
+        let capacity = capacity + self.owned_bytes;
         let bytes = if capacity >= WATCHED_BYTES_MIN { capacity } else { 0 };
         if let Some(watch) = self.growth.as_ref().filter(|watch| bytes > 0 || watch.bytes() > 0) {
             watch.clone().note(bytes);

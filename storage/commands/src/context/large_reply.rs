@@ -9,7 +9,7 @@ impl Context<'_> {
     /// Replies with a large string. It is copied unless the reply goes to a client or a script.
     #[cold]
     pub(crate) fn reply_shared(&mut self, bytes: SharedBytes) {
-        if !matches!(self.origin, Origin::Client | Origin::Transaction | Origin::Script | Origin::Import) {
+        if !self.takes_attachments() {
             return self.reply.bulk(&bytes);
         }
         self.reply.bulk_shared(bytes);
@@ -18,11 +18,19 @@ impl Context<'_> {
 
     /// Replies with a string that was built for this reply.
     pub(crate) fn reply_owned(&mut self, mut bytes: Vec<u8>) {
-        if bytes.len() < Knob::SharedString.or(SHARED_BYTES_MIN) {
-            return self.reply.bulk(&bytes);
+        if bytes.len() < Knob::SharedString.or(SHARED_BYTES_MIN) || !self.takes_attachments() {
+            self.reply.bulk(&bytes);
+            drop(bytes);
+        } else {
+            // Output limits count only the length.
+            bytes.shrink_to(2 * bytes.len());
+            self.reply.bulk_owned(bytes);
+            self.effects.has_unusual_reply = true;
         }
-        // Output limits count only the length.
-        bytes.shrink_to(2 * bytes.len());
-        self.reply_shared(bytes.into());
+        self.reply.note_progress();
+    }
+
+    fn takes_attachments(&self) -> bool {
+        matches!(self.origin, Origin::Client | Origin::Transaction | Origin::Script | Origin::Import)
     }
 }
