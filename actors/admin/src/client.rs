@@ -122,10 +122,13 @@ pub fn no_touch(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     Ok(())
 }
 
-/// CLIENT CAPA capability \[capability ...\]. Only `redirect` is recorded; others are ignored, as in Valkey.
+/// CLIENT CAPA capability \[capability ...\]. Unknown capabilities are ignored, as in Valkey.
 pub fn capa(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     if (2..args.len()).any(|index| args.is(index, "REDIRECT")) {
         client.shared.may_redirect.store(true, Relaxed);
+    }
+    if (2..args.len()).any(|index| args.is(index, "TRANSIENT-IMPORT")) {
+        client.shared.wants_transient_import.store(true, Relaxed);
     }
     client.reply.ok();
     Ok(())

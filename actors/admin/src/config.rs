@@ -65,7 +65,11 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     check_aof(&node, &change).map_err(refusal)?;
     let switches_aof = change.changed.contains(&ConfigKey::AppendOnly);
     let undo = switches_aof.then(|| words_of(&node.configuration.current().settings, &change.changed));
+    let names_import_mode = change.named.contains(&ConfigKey::ImportMode);
     put_in_force(&node, change).map_err(refusal)?;
+    if names_import_mode {
+        super::import::note_mode_set_by(client);
+    }
     client.session.refresh();
     client.choose_expiry();
     match undo {
@@ -83,7 +87,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
 }
 
 /// Applies a change with all its effects, except the start and the end of the append-only file.
-fn put_in_force(node: &Arc<Node>, change: ConfigChange) -> Result<(), SetError> {
+pub(crate) fn put_in_force(node: &Arc<Node>, change: ConfigChange) -> Result<(), SetError> {
     let effects = effects_of(&change);
     PreparedChange::of(change)?.apply(node)?;
     effects.into_iter().for_each(|(effect, _)| perform(node, effect, &node.configuration.current().config));

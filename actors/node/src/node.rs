@@ -26,8 +26,8 @@ use simurgh_store::shard::owed_turns::OwedTurns;
 use simurgh_store::shard::wide_credit::WideCredit;
 use simurgh_store::stats::Stats;
 use simurgh_store::stream::peers::UpstreamStage;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Once, OnceLock, Weak};
 
 /// A node.
@@ -40,6 +40,8 @@ pub struct Node {
     pub observers: Observers,
     pub listening: Listening,
     pub configuration: Arc<Configuration>,
+    /// `import-mode` is on, and ends with the connections of its tool. Changes under `Configuration::changing`.
+    pub has_transient_import: AtomicBool,
     pub scripting: Arc<Scripting>,
     /// The figures of INFO.
     pub stats: Arc<Stats>,
@@ -96,6 +98,7 @@ impl Node {
             clients,
             listening: Listening::default(),
             configuration: store.configuration.clone(),
+            has_transient_import: AtomicBool::new(false),
             scripting: store.scripting.clone(),
             stats: store.stats.clone(),
             peers: PeerPool::new(process.cores),

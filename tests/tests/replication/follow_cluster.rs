@@ -347,6 +347,19 @@ fn a_target_that_refuses_or_differs_ends_the_move_and_the_source_writes_on() {
 
 #[test]
 #[ignore = "needs the oracles"]
+fn the_target_leaves_import_mode_when_the_tool_is_killed() {
+    let (old, mut new) = clusters("redis-8.2", (1, ""), (2, ""));
+    let mut tool = Follower::start(&old, &new);
+    tool.proposal();
+    new.assert_import_mode("yes");
+    tool.child.kill().unwrap();
+    for node in &mut new.0 {
+        wait_until("the mode has ended", || node.run("CONFIG GET import-mode") == "import-mode no");
+    }
+}
+
+#[test]
+#[ignore = "needs the oracles"]
 fn no_switch_until_the_dangers_are_mended_and_a_lagging_copy_expires_nothing() {
     let (mut old, mut new) = clusters("redis-8.2", (2, ""), (1, ""));
     old.run_everywhere(&format!("ACL SETUSER app on >one ~* +@all;{LIBRARY}"));

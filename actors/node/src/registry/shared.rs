@@ -86,6 +86,8 @@ pub struct ClientShared {
     pub no_touch: AtomicBool,
     /// CLIENT IMPORT-SOURCE is on.
     pub is_import_source: AtomicBool,
+    /// It has sent CLIENT CAPA TRANSIENT-IMPORT.
+    pub wants_transient_import: AtomicBool,
     /// The source of a migration sends slots on this connection.
     pub is_migration: AtomicBool,
     /// The client follows redirects (CLIENT CAPA REDIRECT).

@@ -2,6 +2,7 @@
 
 use crate::lifecycle::balance::Balancer;
 use crate::lifecycle::page_size::PageSize;
+use simurgh_admin::import;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::execution::eviction::keep_room;
@@ -58,6 +59,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
             state.balancer.tick(node, cores);
         }
         sample_memory(node, is_new_second, &mut state.sampled_memory);
+        import::end_if_abandoned(node).await;
         let shards = &node.store.shards;
         expiry::round(shards, &mut state.local_expiry_cursor).await;
         keep_room(node).await;

@@ -83,7 +83,7 @@ impl<'a> ClusterMove<'a> {
     }
 
     async fn follow(&self) -> Result<()> {
-        self.target.begin_import(self.tls).await?;
+        let _import_connections = self.target.begin_import(self.tls).await?;
         let (shards, groups) = (self.source.shards.len(), self.target.primaries.len());
         self.say(&format!(
             "Copying {shards} shards into {groups} groups. This command is the link: keep it running until the switch."

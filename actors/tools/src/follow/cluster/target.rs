@@ -99,11 +99,17 @@ impl TargetCluster {
     }
 
     /// Leaves expiry and eviction to the source, whose later commands may still need the key.
-    pub async fn begin_import(&self, tls: Option<&TlsClient>) -> Result<()> {
-        for mut primary in self.connect(tls).await? {
+    ///
+    /// A primary ends the mode by itself once the returned connection and those of all writers are closed. That cannot
+    /// happen in a move that goes on, because the loss of a writer's connection ends the move.
+    pub async fn begin_import(&self, tls: Option<&TlsClient>) -> Result<Vec<RemoteServer>> {
+        let mut primaries = self.connect(tls).await?;
+        for primary in &mut primaries {
+            // An older release ignores this, and the user may lack the right to it. Then only `end_import` ends the mode.
+            primary.exchange(&["CLIENT", "CAPA", "TRANSIENT-IMPORT"]).await?;
             primary.ask(&["CONFIG", "SET", "import-mode", "yes"]).await?;
         }
-        Ok(())
+        Ok(primaries)
     }
 
     /// Returns what is left for the operator to do.
