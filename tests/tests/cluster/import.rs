@@ -1,6 +1,7 @@
 //! `simurgh import`: files and backups into a node, a group and a cluster.
 
 mod failures;
+mod leftovers;
 mod options;
 mod refusals;
 mod scan;

@@ -21,7 +21,9 @@ use simurgh_store::verdict::{ModuleSettings, Verdict};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, symlink};
+use std::os::unix::process::CommandExt;
 use std::path::Path;
+use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 /// The `maxmemory` of the replay.
@@ -34,11 +36,35 @@ pub fn create_scratch() -> Result<ScratchFolder> {
     Ok(ScratchFolder(path))
 }
 
+/// A shell that deletes a folder when its input closes, which happens however this process ends.
+///
+/// A signal handler would miss `kill -9` and the kernel's killer of large processes, and race with the engine's threads.
+struct Cleaner(Child);
+
+impl Cleaner {
+    /// `None` on a system without a shell.
+    fn start(folder: &Path) -> Option<Self> {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", r#"trap '' HUP INT TERM; read -r line; rm -rf -- "$1""#, "simurgh-import"]).arg(folder);
+        // Its own group keeps it from the signals for the whole job.
+        shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        shell.spawn().ok().map(Self)
+    }
+}
+
+impl Drop for Cleaner {
+    fn drop(&mut self) {
+        // This closes the input first.
+        let _ = self.0.wait();
+    }
+}
+
 /// The snapshot has no name in the file system any more, so nothing is left if the import is interrupted later.
 pub fn snapshot_of_log(path: &Path, modules: &ModuleSettings, out: &mut dyn Write) -> Result<(Snapshot, Verdict)> {
     let (folder, manifest) = if is_single_log(path) { single_file(path)? } else { whole_folder(path, out)? };
     check(path, &folder, &manifest)?;
     let scratch = create_scratch()?;
+    let _cleaner = Cleaner::start(&scratch.0);
     writeln!(out, "Replaying the append-only file in {}. TMPDIR chooses the place.", scratch.0.display())?;
     let copy = AofFolder { path: scratch.0.join("log"), prefix: folder.prefix.clone() };
     let engine = folder.engine(&manifest)?;
