@@ -49,26 +49,27 @@ function globals.pairs(of)
   return pairs(of)
 end
 
-function globals.rawget(of, key)
-  return rawget(hidden[of] or of, key)
+-- Lua's own functions refuse a missing argument where they take nil, so these pass on only what they were given.
+function globals.rawget(of, ...)
+  return rawget(hidden[of] or of, ...)
 end
 
-function globals.rawset(of, key, value)
+function globals.rawset(of, ...)
   if hidden[of] then
     error(READONLY, 0)
   end
-  return rawset(of, key, value)
+  return rawset(of, ...)
 end
 
-function globals.getmetatable(of)
-  return getmetatable(of) or nil
+function globals.getmetatable(...)
+  return getmetatable(...) or nil
 end
 
-function globals.setmetatable(of, metatable)
+function globals.setmetatable(of, ...)
   if hidden[of] then
     error(READONLY, 0)
   end
-  return setmetatable(of, metatable)
+  return setmetatable(of, ...)
 end
 
 -- An error of the server's functions becomes a Lua value when it is caught.

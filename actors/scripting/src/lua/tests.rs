@@ -167,6 +167,8 @@ fn nothing_that_scripts_share_can_be_changed() {
     check(&[
         ("return tostring(pcall(rawset, _G, 'a', 1))", "$5 false"),
         ("return tostring(pcall(setmetatable, redis, {}))", "$5 false"),
+        ("return {pcall(rawget, {}), pcall(rawset, {}, 1), (pcall(getmetatable))}", "*3 $-1 $-1 $-1"),
+        ("return {pcall(setmetatable, {}), (pcall(setmetatable, {}, nil))}", "*2 $-1 :1"),
         ("return tostring(getmetatable(redis))", "$3 nil"),
         ("local _, s = pairs(redis) return tostring(rawequal(s, redis))", "$4 true"),
         ("table.insert(redis, 'left')", "ERR Attempt to modify a readonly table script: SHA, on @user_script:1."),
