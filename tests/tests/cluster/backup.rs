@@ -170,9 +170,28 @@ fn a_restore_that_fails_midway_is_resumed() {
     assert_has(&failing_tool(&["cluster", "restore", &folder, &address, "--skip-room-check"]), "with --resume");
     cluster.ask(2, "CONFIG SET maxmemory 0");
     assert_has(&failing_tool(&["cluster", "restore", &folder, &address]), "must be empty");
+    assert_eq!(router.ask("SET doc:new live"), "OK");
+    assert_has(&failing_tool(&["cluster", "restore", &folder, &address, "--resume"]), "has 1 key besides those");
+    assert_eq!(router.ask("DEL doc:new"), "1");
     assert_has(&tool(&["cluster", "restore", &folder, &address, "--resume"]), "of the backup already");
     router.assert_filled(&keys);
     // The failure may also come after the last step.
     assert_has(&tool(&["cluster", "restore", &folder, &address, "--resume"]), "had 400 keys of the backup already");
     assert_eq!(cluster.ask(1, "FT._LIST"), "brief");
+}
+
+#[test]
+fn a_resumed_restore_keeps_a_rule_of_which_one_series_has_arrived() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let (folder, mut router) = (cluster.path("backup"), cluster.router());
+    for request in ["TS.CREATE {t}a", "TS.CREATE {t}b", "TS.CREATERULE {t}a {t}b AGGREGATION sum 10"] {
+        assert_eq!(router.ask(request), "OK");
+    }
+    let address = cluster.address(1);
+    tool(&["cluster", "backup", &address, &folder]);
+    cluster.ask_all("FLUSHALL");
+    tool(&["import", &folder, &address, "--pattern", "{t}a", "--accept-loss"]);
+    assert_has(&tool(&["cluster", "restore", &folder, &address, "--resume"]), "Restored 1 key");
+    assert_eq!([router.ask("TS.ADD {t}a 1 7"), router.ask("TS.ADD {t}a 100 1")], ["1", "100"]);
+    assert_has(&router.ask("TS.GET {t}b"), "7");
 }

@@ -75,9 +75,16 @@ pub async fn restore(
     let source = Source::of_cluster(folder, &manifest).context(REFUSED)?;
     let import = Import { rules: &ImportRules::of_restore(purpose, accepted, skips_room_check), access, source };
     let plan = import.plan(&mut progress).await.context(REFUSED)?;
+    let (is_resumed, mut arrived) = (matches!(selection, Selection::Rest), Tally::default());
+    if is_resumed {
+        import.dry_run(&plan, &mut arrived, &mut progress).await.context(REFUSED)?;
+    }
     // Reading may have taken long.
     let survey = Survey::take_when_settled(access).await.context(REFUSED)?;
     check_target(&survey, &manifest, must_be_empty).context(REFUSED)?;
+    if is_resumed && accepted != Accepted::All {
+        check_unused(&survey, &arrived).context(REFUSED)?;
+    }
 
     let mut tally = Tally::default();
     let advice = if is_refill { REFILL_ADVICE } else { PARTIAL_ADVICE };
@@ -112,10 +119,25 @@ fn check_target(survey: &Survey, manifest: &BackupManifest, must_be_empty: bool)
         let keys = group.serving_info()?.keys();
         ensure!(
             keys == 0,
-            "the cluster must be empty, and {} has {}. See --resume, --slots and --group",
+            "the cluster must be empty, and {} has {}. See --slots and --group, or --resume after a failure",
             group.name(),
             counted(keys, "key")
         );
     }
+    Ok(())
+}
+
+/// Refuses a cluster that clients have written to. A whole restore replaces their libraries and indexes, and the end of a
+/// `TEMPORARY` index would delete their keys. `arrived` is from a dry run.
+fn check_unused(survey: &Survey, arrived: &Tally) -> Result<()> {
+    let keys = survey.groups.iter().map(|group| Ok(group.serving_info()?.keys())).sum::<Result<u64>>()?;
+    // The cluster counts an expired key until it has freed it.
+    let others = keys.saturating_sub(arrived.existing + arrived.expired);
+    ensure!(
+        others == 0,
+        "the cluster has {} besides those of the backup, and --resume would replace its libraries and indexes. Use --slots \
+         0-16383 for a cluster in use, or add --accept-loss",
+        counted(others, "key")
+    );
     Ok(())
 }
