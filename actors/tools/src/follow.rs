@@ -90,6 +90,7 @@ async fn follow(
     // The second round covers the writes during the full sync and the builds.
     pair.catch_up().await?;
     progress::await_builds(&mut pair.target).await?;
+    pair.measure_engine().await?;
     // The source's `timeout` may have closed the idle connection.
     pair.source = pair.source.connect_again(pair.tls.as_ref()).await?;
     pair.catch_up().await?;

@@ -271,6 +271,12 @@ fn an_engine_is_judged_by_its_own_limit() {
         (Peer::ours(""), Peer::ours("--storage-engine fjall --maxmemory 64mb --engine-max-size 1mb"));
     run(&mut old, "DEBUG POPULATE 300 key 10000");
     assert_has(&follow("", &old, &new).unwrap_err(), "its engine-max-size is 1048576");
+    // The next writes pass the limit, but are too few to make a checkpoint due.
+    let limit = new.info("engine_data_bytes").parse::<u64>().unwrap() + 20_000;
+    run(&mut new, &format!("CONFIG SET engine-max-size {limit}"));
+    assert_has(&follow("", &old, &new).unwrap(), "safe to switch");
+    (0..4).for_each(|number| run(&mut old, &format!("COPY key:0 later:{number}")));
+    assert_has(&follow("", &old, &new).unwrap_err(), &format!("its engine-max-size is {limit}"));
     run(&mut new, "CONFIG SET engine-max-size 1gb maxmemory 2mb");
     assert_has(&follow("", &old, &new).unwrap(), "safe to switch");
 }

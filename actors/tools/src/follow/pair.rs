@@ -165,6 +165,28 @@ impl ServerPair {
         }
     }
 
+    /// Waits for a new checkpoint of a target with `engine-max-size`, because an engine measures its data only then.
+    pub async fn measure_engine(&mut self) -> Result<()> {
+        let info = self.target.info().await?;
+        if !info.has_engine() || info.data_limit().bytes == 0 {
+            return Ok(());
+        }
+        // A user without this right still waits for a checkpoint that is running.
+        self.target.exchange(&["BGREWRITEAOF"]).await?;
+        let awaited = ["aof_rewrite_scheduled", "aof_rewrite_in_progress", "engine_checkpoint_in_progress"];
+        loop {
+            let info = self.target.info().await?;
+            if awaited.iter().all(|field| info.number(field) == 0)
+                || info.text("engine_last_checkpoint_status") == "err"
+            {
+                show_progress("");
+                return Ok(());
+            }
+            show_progress("measuring the target's data");
+            time::sleep(TICK).await;
+        }
+    }
+
     /// Catches up without offsets: a published message reaches the replica after all earlier writes, and changes no data.
     async fn pass_marker(&mut self) -> Result<()> {
         let channel = format!("simurgh-follow-{:016x}", random::entropy_u64());
