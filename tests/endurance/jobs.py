@@ -20,6 +20,8 @@ from workload import Workload
 _DRAIN_SECONDS_MAX = 150
 # How long after a job was sent its worker can notice the broken connection that took the job.
 _UNDER_WAY_SECONDS = 10
+# Celery's worker ends with this if its broker goes away while it has an unacknowledged job, also with Redis.
+_CELERY_CRASH = "AttributeError: 'NoneType' object has no attribute 'hostname'"
 
 
 @dataclass(frozen=True)
@@ -35,6 +37,7 @@ class Jobs(Workload):
         self._worker = worker
         self._worker.journal.touch()
         self._drain_seconds = _DRAIN_SECONDS_MAX
+        self._crashes = 0
         # From the start of a backup to its restore. A job that ended in between is back in the queue.
         self._undone = (0.0, 0.0)
 
@@ -68,7 +71,12 @@ class Jobs(Workload):
 
     def _has_served(self, first: int) -> bool:
         if self._worker.has_ended():
-            raise RuntimeError(f"the worker of {self.name} has ended")
+            if self._worker.last_error() != _CELERY_CRASH:
+                raise RuntimeError(f"the worker of {self.name} has ended")
+            # A supervisor would do the same. Each job must still run.
+            self._crashes += 1
+            self._worker.kill()
+            self._worker.start()
         return max(self._runs(), default=-1) >= first
 
     def _missing(self) -> tuple[list[int], list[int]]:
@@ -113,4 +121,5 @@ class Jobs(Workload):
         runs = self._runs()
         repeated = len(runs) - len(set(runs))
         excused = len(self._missing()[1])
-        return f"{super().summary()}, {repeated} jobs repeated, {excused} under way when a connection broke"
+        crashes = f", {self._crashes} crashes of the worker" if self._crashes else ""
+        return f"{super().summary()}, {repeated} jobs repeated, {excused} under way when a connection broke{crashes}"

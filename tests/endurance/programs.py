@@ -45,6 +45,9 @@ class Program:
     def has_ended(self) -> bool:
         return self._process.poll() is not None
 
+    def last_error(self) -> str:
+        return self._log.read_text(errors="replace").rstrip().rpartition("\n")[2]
+
     def kill(self) -> None:
         with suppress(ProcessLookupError):
             os.killpg(self._process.pid, signal.SIGKILL)
