@@ -1,8 +1,10 @@
 //! A group of three in an asynchronous cluster goes on with any one of its nodes.
 
 use crate::group::nodes::{GroupNode, wait_until_whole};
-use simurgh_tests::kit::{ask, assert_has, connect, http_get, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect, connect_raw, http_get, wait_until};
 use simurgh_tests::server::free_address;
+use std::io::{Read, Write};
+use std::time::Duration;
 
 /// A primary with the key `k`, its two replicas, and two nodes that only vote.
 fn cluster(node_timeout_ms: u64) -> [GroupNode; 5] {
@@ -32,6 +34,20 @@ fn cluster_with(node_timeout_ms: u64, of_primary: &str) -> [GroupNode; 5] {
         assert_eq!(ask(&mut client, request), "OK");
     }
     nodes
+}
+
+#[test]
+fn a_forced_failover_replaces_a_primary_that_is_heard_but_stalls() {
+    let [a, b, _c, _d, _e] = cluster_with(5000, "--enable-debug-command yes");
+    let mut sleeper = connect_raw(a.server.address);
+    sleeper.write_all(b"DEBUG SLEEP 600\r\n").expect("a request fits into the socket");
+    wait_until("the primary to stall", || {
+        let mut probe = connect_raw(a.server.address);
+        probe.set_read_timeout(Some(Duration::from_millis(300))).expect("a timeout can be set");
+        probe.write_all(b"GET k\r\n").is_ok() && probe.read(&mut [0; 16]).is_err()
+    });
+    assert_eq!(b.ask("CLUSTER FAILOVER FORCE"), "OK");
+    wait_until("the new primary to serve", || ask(&mut connect(&b.server), "INCR k") == "2");
 }
 
 #[test]

@@ -122,7 +122,7 @@ pub fn reset(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     order_behind_fence(client, Order::Reset, WriteFence::Reset)
 }
 
-/// CLUSTER FAILOVER \[FORCE | TAKEOVER\]. While the primary answers, all forms are a switchover.
+/// CLUSTER FAILOVER \[FORCE | TAKEOVER\]. While the primary answers, all forms try a switchover first.
 pub fn failover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let view = view(client)?;
     at_most(args, 3, "CLUSTER")?;

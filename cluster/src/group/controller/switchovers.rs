@@ -20,9 +20,21 @@ pub(super) struct OrderedSwitchover {
     pub successor: NodeId,
     /// The operator has named the successor, so no other node will do.
     pub is_named: bool,
-    /// What to ask for if the primary falls silent.
+    /// What to ask for if the primary falls silent, or does not hand over in time.
     pub election: Option<MapChange>,
     pub began_ms: u64,
+}
+
+impl OrderedSwitchover {
+    fn take_due_election(&mut self, local: &LocalNode, primary: NodeId) -> Option<MapChange> {
+        let timeout_ms = local.settings.rules.timeout_ms;
+        if local.peers.silent_ms(primary, local.now_ms) > timeout_ms {
+            return self.election.take();
+        }
+        let is_overdue = local.now_ms - self.began_ms >= HANDOVER_TIMEOUTS * timeout_ms;
+        // A primary that is heard still has its writes, so not even TAKEOVER needs to give them up.
+        self.election.take_if(|_| is_overdue).map(|_| MapChange::Elect { accepts_loss: false })
+    }
 }
 
 #[derive(Default)]
@@ -54,8 +66,7 @@ impl Switchovers {
                 continue;
             }
             if let Ok(&Reign { epoch, primary, .. }) = local.membership.reign()
-                && local.peers.silent_ms(primary, local.now_ms) > local.settings.rules.timeout_ms
-                && let Some(election) = order.election.take()
+                && let Some(election) = order.take_due_election(local, primary)
             {
                 requests.queue(local, outbox, NO_TICKET, vec![MapChange::RequireEpoch(epoch), election]);
                 order.began_ms = local.now_ms;
