@@ -1,6 +1,7 @@
 //! A full disk, and a damaged one.
 
 use super::kit::{assert_filled, checkpoint, engine, fill, for_each, noise, restart, start_engine, value_of};
+use simurgh_tests::client::TestClient;
 use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, failing_tool, is_silent, read, send, tool, wait_for_info, wait_until,
@@ -78,6 +79,16 @@ fn blocking_pops_keep_their_order_while_writes_wait_for_a_checkpoint() {
     assert_eq!([first, second, taker].map(|mut it| read(&mut it)), ["jobs 1", "jobs 2", "ready b"]);
 }
 
+/// Starts a server whose next checkpoint comes only when the test asks for it.
+///
+/// A new engine makes its first one by itself. That could put a record at the start of a file, in one block with the names
+/// of keys, and damage to the record would then hit those too.
+pub(super) fn start_for_damage(options: &[&str]) -> (Server, TestClient) {
+    let (server, mut client) = start_engine(options);
+    checkpoint(&mut client);
+    (server, client)
+}
+
 /// Flips a bit in the first copy of the mark in each file below `folder`. Returns how many files have one.
 ///
 /// A kill during a merge leaves the mark in two files.
@@ -95,7 +106,7 @@ pub(super) fn damage(folder: &Path, mark: &[u8]) -> usize {
 #[test]
 #[ignore = "needs the release build"]
 fn a_damaged_key_is_an_error_until_it_is_replaced_and_the_tools_save_the_rest() {
-    let (mut server, mut client) = start_engine(&[]);
+    let (mut server, mut client) = start_for_damage(&[]);
     fill(&mut client, 3000, 1000);
     let text = noise(0, 32_000);
     ask_ok(&mut client, &["SET", "victim", &text]);
@@ -141,7 +152,7 @@ fn damage_middle(server: &Server, texts: &[String]) {
 
 #[test]
 fn a_damaged_document_delays_only_its_own_index_and_is_named() {
-    let (mut server, mut client) = start_engine(&[]);
+    let (mut server, mut client) = start_for_damage(&[]);
     let texts = long_texts();
     for_each(&mut client, 600, |number| format!("HSET b:{number} n {number}"));
     for (number, text) in texts.iter().enumerate() {
@@ -168,7 +179,7 @@ fn a_damaged_document_delays_only_its_own_index_and_is_named() {
 
 #[test]
 fn damaged_labels_fail_only_their_queries_and_the_tools_save_every_series() {
-    let (mut server, mut client) = start_engine(&["--rdbcompression", "no"]);
+    let (mut server, mut client) = start_for_damage(&["--rdbcompression", "no"]);
     let labels = long_texts();
     for (number, label) in labels.iter().enumerate() {
         ask_ok(&mut client, &["TS.ADD", &format!("s{number}"), "1", "2", "LABELS", "k", "v", "id", label]);

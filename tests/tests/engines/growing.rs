@@ -1,6 +1,6 @@
 //! Time series and pending entries in pages: what a small change costs, and random requests beside a server without an engine.
 
-use super::disk_faults::damage;
+use super::disk_faults::{damage, start_for_damage};
 use super::kit::{checkpoint, cool, follow, for_each, noise, restart, start_engine};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, peak_megabytes, start, tool, wait_for_reply};
@@ -66,7 +66,7 @@ fn an_acknowledgement_costs_the_same_at_ten_times_the_pending_entries() {
 
 #[test]
 fn a_damaged_chunk_costs_only_its_own_samples() {
-    let (mut server, mut client) = start_engine(&[]);
+    let (mut server, mut client) = start_for_damage(&[]);
     // The bytes of these times and values are text, which the engine stores as it is.
     let words = noise(1, 8 * 6000).into_bytes();
     let values = Vec::from_iter(words.as_chunks().0.iter().map(|bytes| f64::from_le_bytes(*bytes)));

@@ -1,7 +1,7 @@
 //! Commands that look at all elements of a collection beyond memory, and keep only their results.
 
 use super::beyond_memory::Pair;
-use super::disk_faults::damage;
+use super::disk_faults::{damage, start_for_damage};
 use super::kit::{checkpoint, cool, for_each, noise, restart, start_engine, value_of};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, start};
 
@@ -206,7 +206,7 @@ fn passes_over_the_smallest_pages_answer_as_a_server_without_an_engine() {
 
 #[test]
 fn a_damaged_page_fails_a_pass_and_changes_nothing() {
-    let (mut server, mut client) = start_engine(&[]);
+    let (mut server, mut client) = start_for_damage(&[]);
     let member = |number| noise(number, 1000);
     let starts = ["SADD set", "RPUSH list", "HSET hash", "GEOADD places 1 1"];
     for (kind, start) in starts.iter().enumerate() {
