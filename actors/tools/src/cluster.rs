@@ -67,7 +67,7 @@ pub fn arguments() -> Vec<Arg> {
         option("slots", "RANGES", "With restore: only these slots, as in 0-99,105. Keys that exist stay"),
         option("group", "NODE", "With restore: only the slots of this node's group. Keys that exist stay")
             .conflicts_with("slots"),
-        switch("resume", "With restore: go on after a failure, in a cluster that is not in use yet")
+        switch("resume", "With restore: go on after a restore that failed. Keys that exist stay")
             .conflicts_with_all(["slots", "group"]),
         switch("skip-room-check", "With restore: go on although the estimate says that a group has no room"),
     ];

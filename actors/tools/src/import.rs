@@ -276,7 +276,7 @@ impl Import<'_> {
     }
 
     /// Asks for each key whether it may be written and whether it exists, and checks the room for the others.
-    pub async fn dry_run(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
+    async fn dry_run(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
         self.send_keys(plan, SendMode::DryRun, tally, progress).await?;
         self.check_room(plan, if self.rules.replaces { &plan.contents.demand } else { &tally.demand })
     }

@@ -161,8 +161,7 @@ fn a_restore_that_fails_midway_is_resumed() {
     let cluster = LocalCluster::start_with(2, 2, "");
     let (folder, keys, mut router) = (cluster.path("backup"), keys_below(16384, 400), cluster.router());
     router.fill(&keys, 40_000);
-    // A refill of slots would leave this index out.
-    assert_eq!(cluster.ask(1, "FT.CREATE brief PREFIX 1 doc: TEMPORARY 3600 SCHEMA title TEXT"), "OK");
+    assert_eq!(cluster.ask(1, "FT.CREATE titles PREFIX 1 doc: SCHEMA title TEXT"), "OK");
     tool(&["cluster", "backup", &cluster.address(1), &folder]);
     cluster.ask_all("FLUSHALL");
     cluster.ask(2, "CONFIG SET maxmemory 4mb");
@@ -170,14 +169,32 @@ fn a_restore_that_fails_midway_is_resumed() {
     assert_has(&failing_tool(&["cluster", "restore", &folder, &address, "--skip-room-check"]), "with --resume");
     cluster.ask(2, "CONFIG SET maxmemory 0");
     assert_has(&failing_tool(&["cluster", "restore", &folder, &address]), "must be empty");
-    assert_eq!(router.ask("SET doc:new live"), "OK");
-    assert_has(&failing_tool(&["cluster", "restore", &folder, &address, "--resume"]), "has 1 key besides those");
-    assert_eq!(router.ask("DEL doc:new"), "1");
     assert_has(&tool(&["cluster", "restore", &folder, &address, "--resume"]), "of the backup already");
     router.assert_filled(&keys);
     // The failure may also come after the last step.
     assert_has(&tool(&["cluster", "restore", &folder, &address, "--resume"]), "had 400 keys of the backup already");
+    assert_eq!(cluster.ask(1, "FT._LIST"), "titles");
+}
+
+#[test]
+fn a_resumed_restore_changes_nothing_that_clients_have_made() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let (folder, address, mut router) = (cluster.path("backup"), cluster.address(1), cluster.router());
+    assert_eq!(router.ask("HSET doc:1 title old"), "1");
+    for name in ["brief", "other"] {
+        assert_eq!(cluster.ask(1, &format!("FT.CREATE {name} PREFIX 1 doc: TEMPORARY 3600 SCHEMA title TEXT")), "OK");
+    }
+    tool(&["cluster", "backup", &address, &folder]);
+    cluster.ask_all("FLUSHALL");
+    assert_eq!(cluster.ask(1, "FT.CREATE brief PREFIX 1 doc: SCHEMA name TEXT"), "OK");
+    // The key has the name of one in the backup, so no count tells it from a restored one.
+    assert_eq!(router.ask("HSET doc:1 name new"), "1");
+    let words = ["cluster", "restore", &folder, &address, "--resume", "--accept-loss"];
+    assert_has(&failing_tool(&words[..5]), "the index other is left out");
+    assert_has(&tool(&words), "Accepted loss: the index other is left out");
     assert_eq!(cluster.ask(1, "FT._LIST"), "brief");
+    assert_has(&cluster.ask(1, "FT.INFO brief"), "identifier name");
+    assert_eq!(router.ask("HGETALL doc:1"), "name new");
 }
 
 #[test]
@@ -191,7 +208,10 @@ fn a_resumed_restore_keeps_a_rule_of_which_one_series_has_arrived() {
     tool(&["cluster", "backup", &address, &folder]);
     cluster.ask_all("FLUSHALL");
     tool(&["import", &folder, &address, "--pattern", "{t}a", "--accept-loss"]);
-    assert_has(&tool(&["cluster", "restore", &folder, &address, "--resume"]), "Restored 1 key");
+    // The key might also be a client's own, without the rule.
+    let words = ["cluster", "restore", &folder, &address, "--resume", "--accept-loss"];
+    assert_has(&failing_tool(&words[..5]), "the target keeps one of the two keys");
+    assert_has(&tool(&words), "Restored 1 key");
     assert_eq!([router.ask("TS.ADD {t}a 1 7"), router.ask("TS.ADD {t}a 100 1")], ["1", "100"]);
     assert_has(&router.ask("TS.GET {t}b"), "7");
 }

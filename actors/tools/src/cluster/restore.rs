@@ -26,7 +26,7 @@ const REFILL_ADVICE: &str = "The slots may hold a part of the backup. Run the co
 pub enum Selection<'a> {
     /// Everything, into an empty cluster.
     All,
-    /// Everything, into a cluster that has a part of it from a restore that failed.
+    /// Everything, after a restore that failed. Nothing proves that clients have stayed away since, so this is a refill too.
     Rest,
     /// These slots, into a cluster that may be in use.
     Slots(SlotSet),
@@ -38,7 +38,8 @@ impl Selection<'_> {
     /// Leaves only the chosen slots in the manifest.
     fn narrow(&self, manifest: &mut BackupManifest, survey: &Survey) -> Result<Purpose> {
         let chosen = match self {
-            Self::All | Self::Rest => return Ok(Purpose::Restore),
+            Self::All => return Ok(Purpose::Restore),
+            Self::Rest => &SlotSet::union_of(manifest.0.iter().map(|part| &part.slots)),
             Self::Slots(slots) => slots,
             Self::Group(name) => {
                 let group = survey.groups.iter().find(|group| group.nodes.iter().any(|node| node.is_called(name)));
@@ -65,7 +66,7 @@ pub async fn restore(
     let mut manifest = BackupManifest::read(folder)?;
     let survey = Survey::take(access).await.context(REFUSED)?;
     let purpose = selection.narrow(&mut manifest, &survey)?;
-    let is_refill = purpose != Purpose::Restore;
+    let is_whole = matches!(selection, Selection::All | Selection::Rest);
     let must_be_empty = matches!(selection, Selection::All);
     check_target(&survey, &manifest, must_be_empty).context(REFUSED)?;
     let groups = counted(survey.chart.owners().filter(|group| purpose.concerns(&group.slots)).count(), "group");
@@ -75,19 +76,12 @@ pub async fn restore(
     let source = Source::of_cluster(folder, &manifest).context(REFUSED)?;
     let import = Import { rules: &ImportRules::of_restore(purpose, accepted, skips_room_check), access, source };
     let plan = import.plan(&mut progress).await.context(REFUSED)?;
-    let (is_resumed, mut arrived) = (matches!(selection, Selection::Rest), Tally::default());
-    if is_resumed {
-        import.dry_run(&plan, &mut arrived, &mut progress).await.context(REFUSED)?;
-    }
     // Reading may have taken long.
     let survey = Survey::take_when_settled(access).await.context(REFUSED)?;
     check_target(&survey, &manifest, must_be_empty).context(REFUSED)?;
-    if is_resumed && accepted != Accepted::All {
-        check_unused(&survey, &arrived).context(REFUSED)?;
-    }
 
     let mut tally = Tally::default();
-    let advice = if is_refill { REFILL_ADVICE } else { PARTIAL_ADVICE };
+    let advice = if is_whole { PARTIAL_ADVICE } else { REFILL_ADVICE };
     import.write(&plan, &mut tally, &mut progress).await.map_err(|error| anyhow!("{error:#}. {advice}"))?;
     plan.indexes.notes.iter().for_each(|note| progress.say(note));
     // The keys are in the cluster even if the node on the command line has failed meanwhile.
@@ -105,7 +99,7 @@ pub async fn restore(
     }
     let restored = brought(tally.imported, &plan);
     progress.say(&format!("Restored {restored} into {groups}. Keys whose time has passed since the backup are gone."));
-    user_file::advice(folder).iter().filter(|_| !is_refill).for_each(|advice| progress.say(advice));
+    user_file::advice(folder).iter().filter(|_| is_whole).for_each(|advice| progress.say(advice));
     Ok(())
 }
 
@@ -124,20 +118,5 @@ fn check_target(survey: &Survey, manifest: &BackupManifest, must_be_empty: bool)
             counted(keys, "key")
         );
     }
-    Ok(())
-}
-
-/// Refuses a cluster that clients have written to. A whole restore replaces their libraries and indexes, and the end of a
-/// `TEMPORARY` index would delete their keys. `arrived` is from a dry run.
-fn check_unused(survey: &Survey, arrived: &Tally) -> Result<()> {
-    let keys = survey.groups.iter().map(|group| Ok(group.serving_info()?.keys())).sum::<Result<u64>>()?;
-    // The cluster counts an expired key until it has freed it.
-    let others = keys.saturating_sub(arrived.existing + arrived.expired);
-    ensure!(
-        others == 0,
-        "the cluster has {} besides those of the backup, and --resume would replace its libraries and indexes. Use --slots \
-         0-16383 for a cluster in use, or add --accept-loss",
-        counted(others, "key")
-    );
     Ok(())
 }

@@ -1,8 +1,8 @@
 //! Finds the rules of series that an import would end.
 
+use super::ImportRules;
 use super::checks::CheckedPrimary;
 use super::contents::KeyFilter;
-use super::{ImportRules, Purpose};
 use anyhow::Result;
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
@@ -21,14 +21,12 @@ pub async fn judge(
     if primaries.iter().any(|primary| primary.info.is_in_cluster()) {
         ties.judge_for_cluster(verdict);
     }
-    // The target of a whole restore has only keys of the same backup.
-    let keeps_own_keys = !rules.replaces && rules.purpose != Purpose::Restore;
     for primary in primaries {
         let slots = primary.slots.clone();
         for tie in ties.alive().filter(|tie| slots.contains(HashSlot::of_key(&tie.source))) {
             if !primary.info.is_simurgh() {
                 tie.lose("the RESTORE of Redis drops rules", verdict);
-            } else if keeps_own_keys && primary.info.keys() > 0 && keeps_one_end(primary, tie).await? {
+            } else if !rules.replaces && primary.info.keys() > 0 && keeps_one_end(primary, tie).await? {
                 tie.lose(
                     "the target keeps one of the two keys, unless an interrupted import has brought that",
                     verdict,
