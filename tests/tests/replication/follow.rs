@@ -1,7 +1,7 @@
 //! `simurgh follow`, and the move without downtime that `docs/operators/moving.md` describes.
 
 use super::group::Peer;
-use simurgh_tests::kit::{assert_has, failing_tool, tool};
+use simurgh_tests::kit::{assert_has, failing_tool, tool, wait_until};
 use simurgh_tests::server::{free_address, our_tool, repository};
 use std::process::Command;
 
@@ -279,6 +279,9 @@ fn an_engine_is_judged_by_its_own_limit() {
     assert_has(&follow("", &old, &new).unwrap_err(), &format!("its engine-max-size is {limit}"));
     run(&mut new, "CONFIG SET engine-max-size 1gb maxmemory 2mb");
     assert_has(&follow("", &old, &new).unwrap(), "safe to switch");
+    run(&mut new, "CONFIG SET engine-disk-reserve 100000gb");
+    wait_until("the disk to be short", || new.info("engine_disk_short") == "1");
+    assert_has(&follow("", &old, &new).unwrap_err(), "less room than engine-disk-reserve");
 }
 
 #[test]

@@ -58,6 +58,10 @@ impl Differences {
             let loss = format!("{failed} commands of the source failed on the target. Its log names them");
             verdict.add(LossKind::Data, &loss);
         }
+        if target.info.number("engine_disk_short") == 1 {
+            let text = "The target's disk has less room than engine-disk-reserve. As a primary it would refuse writes.";
+            self.add(Severity::Danger, text);
+        }
         self.compare_memory(source, target);
         self.compare_settings(source, target);
         self.compare_users(source, target);

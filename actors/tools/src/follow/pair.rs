@@ -174,9 +174,12 @@ impl ServerPair {
         // A user without this right still waits for a checkpoint that is running.
         self.target.exchange(&["BGREWRITEAOF"]).await?;
         let awaited = ["aof_rewrite_scheduled", "aof_rewrite_in_progress", "engine_checkpoint_in_progress"];
+        // Under load there may never be a moment without a checkpoint. The first one that ends may have begun too early.
+        let enough = info.number("engine_checkpoints").saturating_add(2);
         loop {
             let info = self.target.info().await?;
             if awaited.iter().all(|field| info.number(field) == 0)
+                || info.number("engine_checkpoints") >= enough
                 || info.text("engine_last_checkpoint_status") == "err"
             {
                 show_progress("");

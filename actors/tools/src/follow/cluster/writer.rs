@@ -25,7 +25,7 @@ async fn exchange(pipeline: &mut Pipeline) -> Result<Vec<Value>> {
             Some("MOVED" | "ASK" | "TRYAGAIN" | "READONLY" | "CLUSTERDOWN") => {
                 ". The target's slots and primaries must stay as they are until the switch"
             }
-            Some("OOM") => " The target evicts nothing during the copy: raise its maxmemory",
+            Some("OOM") => " The target evicts nothing during the copy: raise that limit",
             Some("CROSSSLOT") => ". The target needs cluster-allow-cross-slot, and these keys in one group",
             _ => return error,
         };
