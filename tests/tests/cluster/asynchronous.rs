@@ -4,6 +4,7 @@ use crate::group::nodes::{GroupNode, wait_until_whole};
 use simurgh_tests::kit::{ask, assert_has, connect, connect_raw, http_get, wait_until};
 use simurgh_tests::server::free_address;
 use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::time::Duration;
 
 /// A primary with the key `k`, its two replicas, and two nodes that only vote.
@@ -36,16 +37,31 @@ fn cluster_with(node_timeout_ms: u64, of_primary: &str) -> [GroupNode; 5] {
     nodes
 }
 
-#[test]
-fn a_forced_failover_replaces_a_primary_that_is_heard_but_stalls() {
-    let [a, b, _c, _d, _e] = cluster_with(5000, "--enable-debug-command yes");
-    let mut sleeper = connect_raw(a.server.address);
-    sleeper.write_all(b"DEBUG SLEEP 600\r\n").expect("a request fits into the socket");
+/// Sends requests that hold the node up, and waits until they do.
+fn stall(node: &GroupNode, requests: &str) -> TcpStream {
+    let mut sleeper = connect_raw(node.server.address);
+    sleeper.write_all(requests.as_bytes()).expect("a request fits into the socket");
     wait_until("the primary to stall", || {
-        let mut probe = connect_raw(a.server.address);
+        let mut probe = connect_raw(node.server.address);
         probe.set_read_timeout(Some(Duration::from_millis(300))).expect("a timeout can be set");
         probe.write_all(b"GET k\r\n").is_ok() && probe.read(&mut [0; 16]).is_err()
     });
+    sleeper
+}
+
+#[test]
+fn a_forced_failover_takes_the_role_from_a_primary_that_wakes_with_more_writes() {
+    let [a, b, _c, _d, _e] = cluster_with(30_000, "--enable-debug-command yes");
+    let _sleeper = stall(&a, "MULTI\r\nINCR k\r\nDEBUG SLEEP 10\r\nEXEC\r\n");
+    assert_eq!(b.ask("CLUSTER FAILOVER FORCE"), "OK");
+    wait_until("the node that has asked to serve", || ask(&mut connect(&b.server), "SET {k}other 1") == "OK");
+    assert_eq!(b.ask("GET k"), "2");
+}
+
+#[test]
+fn a_forced_failover_replaces_a_primary_that_is_heard_but_stalls() {
+    let [a, b, _c, _d, _e] = cluster_with(5000, "--enable-debug-command yes");
+    let _sleeper = stall(&a, "DEBUG SLEEP 600\r\n");
     assert_eq!(b.ask("CLUSTER FAILOVER FORCE"), "OK");
     wait_until("the new primary to serve", || ask(&mut connect(&b.server), "INCR k") == "2");
 }

@@ -13,6 +13,7 @@
 //! | `duties` | [`Duties`] | the promise, the resignation, the handover, and the last assignment |
 //! | `fitness` | [`Fitness`] | whether a write would commit on this node |
 //! | `switchovers` | [`Switchovers`] | the switchovers that clients wait for |
+//! | `claim` | [`Claim`](claim::Claim), within [`Switchovers`] | the wish for the role after a forced election |
 //! | `requests` | [`Requests`], [`Proposals`] | the changes of the map that this node asks for; those of others |
 //! | `upgrade` | [`Upgrade`] | the orders to finish an upgrade |
 //! | `planning` | [`Planning`] | the ages of the epochs, for the leader's planner |
@@ -42,6 +43,7 @@ mod addresses;
 mod admission;
 mod adoption;
 mod beacons;
+mod claim;
 mod duties;
 mod events;
 mod fitness;

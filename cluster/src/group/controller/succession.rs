@@ -89,6 +89,7 @@ impl GroupController {
             primary,
             successor,
             is_named,
+            is_forced: election.is_some(),
             election,
             began_ms: self.local.now_ms,
         });

@@ -1,5 +1,6 @@
 //! The switchovers that this node's clients wait for.
 
+use super::claim::{Claim, ClaimStep};
 use super::duties::Duties;
 use super::fitness::Fitness;
 use super::local::LocalNode;
@@ -10,7 +11,7 @@ use crate::group::map::{MapChange, Reign};
 use crate::group::names::NodeId;
 
 /// An order for a switchover gets an error after this many timeouts.
-const SWITCHOVER_TIMEOUTS: u64 = 2 * HANDOVER_TIMEOUTS;
+pub(super) const SWITCHOVER_TIMEOUTS: u64 = 2 * HANDOVER_TIMEOUTS;
 
 /// A switchover on the node whose client waits for it.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub(super) struct OrderedSwitchover {
     pub is_named: bool,
     /// What to ask for if the primary falls silent, or does not hand over in time.
     pub election: Option<MapChange>,
+    /// The order is `FORCE` or `TAKEOVER`.
+    pub is_forced: bool,
     pub began_ms: u64,
 }
 
@@ -40,6 +43,7 @@ impl OrderedSwitchover {
 #[derive(Default)]
 pub(super) struct Switchovers {
     pending: Vec<OrderedSwitchover>,
+    claim: Option<Claim>,
 }
 
 impl Switchovers {
@@ -60,8 +64,16 @@ impl Switchovers {
         outbox: &mut Outbox,
         is_tick: bool,
     ) {
+        match self.claim.as_mut().map(|claim| claim.step(local)) {
+            Some(ClaimStep::AskForHandover) if is_tick => duties.ask_for_handover(local, fitness, outbox, local.id()),
+            Some(ClaimStep::End) => self.claim = None,
+            Some(ClaimStep::AskForHandover | ClaimStep::Wait) | None => {}
+        }
         for mut order in std::mem::take(&mut self.pending) {
             if let Some(outcome) = outcome_of_switchover(local, duties, &order) {
+                if order.is_forced && outcome.is_ok() {
+                    self.claim = Claim::of_open_election(local);
+                }
                 outbox.answer(order.ticket, outcome);
                 continue;
             }
