@@ -117,7 +117,9 @@ class Node:
         return "no vote" not in own
 
     def keys(self) -> set[str]:
-        return {key.decode() for key in ask_at(self.host.address, "KEYS", "*")}
+        names = ask_at(self.host.address, "KEYS", "*")
+        assert isinstance(names, list), f"{self} answers KEYS with {text_of(names)}"
+        return {key.decode() for key in names}
 
 
 class HostedCluster:

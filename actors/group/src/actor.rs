@@ -48,6 +48,7 @@ struct Step {
     view: Option<Arc<GroupView>>,
     is_vetted: bool,
     may_stop: bool,
+    has_taken_leave: bool,
 }
 
 pub(super) struct GroupActor {
@@ -205,6 +206,7 @@ impl GroupActor {
         step.view = self.controller.has_news().then(|| Arc::new(self.controller.view()));
         step.is_vetted = self.controller.is_vetted();
         step.may_stop = self.controller.may_stop();
+        step.has_taken_leave = self.controller.has_taken_leave();
         self.held.push_back((self.file.progress().asked, step));
         self.release(saves.written);
         verdict
@@ -225,7 +227,7 @@ impl GroupActor {
         }
     }
 
-    fn perform(&mut self, Step { actions, view, is_vetted, may_stop }: Step) {
+    fn perform(&mut self, Step { actions, view, is_vetted, may_stop, has_taken_leave }: Step) {
         if let Some(view) = &view {
             let begun = self.election.take();
             self.election =
@@ -268,6 +270,9 @@ impl GroupActor {
         }
         if may_stop {
             self.node.store.shutdown.departure.allow();
+        }
+        if has_taken_leave {
+            self.node.store.shutdown.departure.note_leave_taken();
         }
     }
 

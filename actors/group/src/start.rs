@@ -4,7 +4,8 @@ use super::actor::{GroupActor, GroupArguments};
 use super::state_file::StateFile;
 use super::{agreed, contact_file, epoch_file, sentinel_port, settings, users};
 use simurgh_cluster::group::{
-    GroupEvent, GroupSettings, GroupView, NODES_FILE_BYTES_MAX, NodesFile, Order, STATE_FILE, SavedState,
+    GroupEvent, GroupSettings, GroupView, HANDOVER_TIMEOUTS, NODES_FILE_BYTES_MAX, NodesFile, Order, STATE_FILE,
+    SavedState,
 };
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::core::Core;
@@ -181,6 +182,8 @@ impl LoadingGroup {
 pub async fn announce_stop(node: &Node) {
     if node.store.commitment.is_in_group() {
         node.group.tell(GroupEvent::Stopping);
+        let patience_ms = HANDOVER_TIMEOUTS * node.configuration.current().config.group_timeout_ms;
+        node.store.shutdown.departure.until_leave_is_taken(Duration::from_millis(patience_ms)).await;
         time::sleep(FAREWELL).await;
     }
 }

@@ -1,4 +1,4 @@
-//! The first step of a stop in a group: the node says that it will go, and a primary hands over.
+//! A stop in a group: the node says that it will go, a primary hands over, and the node takes its leave.
 
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
@@ -11,6 +11,7 @@ pub struct Departure {
     /// The stops that are being prepared, or have been.
     stops: AtomicUsize,
     allowed: Notify,
+    leave_taken: Notify,
 }
 
 impl Departure {
@@ -30,6 +31,15 @@ impl Departure {
     /// The node has handed over, or has nobody to hand over to. The actor repeats this at each step.
     pub fn allow(&self) {
         self.allowed.notify_waiters();
+    }
+
+    /// The group needs nothing more from this node. The actor repeats this at each step.
+    pub fn note_leave_taken(&self) {
+        self.leave_taken.notify_waiters();
+    }
+
+    pub async fn until_leave_is_taken(&self, patience: Duration) {
+        let _ = time::timeout(patience, self.leave_taken.notified()).await;
     }
 
     /// Wakes the group's actor through `changed`, and waits for its leave.

@@ -26,6 +26,21 @@ impl GroupController {
         self.fitness.hindrance() == Some(Hindrance::Stopping) && !(is_under_way && self.local.has_majority())
     }
 
+    /// Whether a node that has announced its stop may go.
+    ///
+    /// The stop of an idle primary opens an election, by which a replica that has stopped earlier can later start without it. That
+    /// may need this node's vote, first for another leader and then for the entry.
+    #[must_use]
+    pub fn has_taken_leave(&self) -> bool {
+        let local = &self.local;
+        let is_heir = |node: &NodeId| {
+            local.is_down(*node)
+                && local.map().and_then(|map| map.nodes.get(node)).is_some_and(|it| !it.announced.refuses_failover)
+        };
+        let has_heir = || matches!(self.duties.duty(local), Duty::Lead { members, .. } if members.iter().any(is_heir));
+        local.run.is_stopping() && !(local.is_idle() && local.has_majority() && has_heir())
+    }
+
     /// For how long a primary that has stood still holds its writes back while its members do not answer. An asynchronous one would
     /// lose them if it has been replaced, so it waits until its map is up to date.
     #[must_use]

@@ -93,6 +93,28 @@ fn a_cluster_that_is_stopped_node_by_node_starts_without_a_former_replica_only_i
 }
 
 #[test]
+fn a_stopping_primary_that_leads_raft_stays_until_its_election_is_open() {
+    let mut cluster = TestGroup::cluster(3);
+    cluster.nodes.iter_mut().for_each(|node| node.data.is_idle = true);
+    cluster.run(1000);
+    let has_taken_leave = |it: &TestGroup, node: usize| it.nodes[node].controller.as_ref().unwrap().has_taken_leave();
+    for replica in [1, 3, 5] {
+        cluster.deliver(replica, GroupEvent::Stopping);
+        assert!(has_taken_leave(&cluster, replica));
+        cluster.kill(replica);
+        cluster.run(2000);
+    }
+    let leader = cluster.living().find(|node| cluster.view(0).leader == Some(cluster.view(*node).own_id)).unwrap();
+    cluster.deliver(leader, GroupEvent::Stopping);
+    // Without its vote the two others could choose no leader, and nobody would note that it has stopped in order.
+    assert!(!has_taken_leave(&cluster, leader));
+    assert!(cluster.until("its leave", |it| has_taken_leave(it, leader)) <= 1000);
+    (0..6).for_each(|node| cluster.kill(node));
+    (0..6).filter(|node| *node != leader).for_each(|node| cluster.start(node));
+    cluster.until("its replica leads", |it| it.leads(leader + 1));
+}
+
+#[test]
 fn a_primary_that_returns_without_its_data_waits_for_its_replica() {
     for is_cache in [false, true] {
         let mut cluster = TestGroup { node_timeout_ms: 15_000, ..TestGroup::new(6) }.into_cluster();
