@@ -91,3 +91,16 @@ fn a_migration_is_cancelled_by_ctrl_c_and_repeated_after_a_crash() {
     assert_eq!(cluster.slot_counts(), [8192, 8192]);
     cluster.router().assert_filled(&keys);
 }
+
+#[test]
+fn a_large_key_among_small_ones_of_one_slot_counts_for_the_room() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let mut router = cluster.router();
+    router.fill(&Vec::from_iter((0..500).map(|number| format!("{{a}}{number}"))), 10);
+    assert_eq!(router.ask("SETRANGE {a}large 5999999 x"), "6000000");
+    let limit = info_number(&mut cluster.client(1), "used_memory") + 3_000_000;
+    assert_eq!(cluster.ask(1, &format!("CONFIG SET maxmemory {limit}")), "OK");
+    let drain = ["cluster", "rebalance", &cluster.address(1), "--drain", "node-2", "--yes"];
+    assert_has(&failing_tool(&drain), "no slot was moved, because they do not fit");
+    assert_eq!(cluster.ask_all("DBSIZE"), ["0", "501"]);
+}

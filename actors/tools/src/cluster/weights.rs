@@ -16,7 +16,9 @@ use simurgh_protocol::resp::decode::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const KEYS_SAMPLED: &[u8] = b"5";
+/// The slots that have keys share this many samples. Where hash tags fill only a few slots, a few samples would decide the sum.
+const KEYS_SAMPLED: usize = 4096;
+const KEYS_PER_SLOT_MIN: usize = 5;
 /// The slots that are sampled in one round trip. It is small, because the primary has clients to serve.
 const SLOTS_AT_ONCE: usize = 64;
 /// A server without keys may report this much for its data, so a smaller excess over the samples means nothing.
@@ -105,12 +107,13 @@ async fn memory(mut server: RemoteServer, group: &SurveyedGroup) -> Result<SlotN
     let info = group.serving_info()?;
     let counts = statistic(&mut server, "key-count").await?;
     let slots: Vec<HashSlot> = counts.into_iter().filter(|&(_, keys)| keys > 0).map(|(slot, _)| slot).collect();
+    let keys_per_slot = (KEYS_SAMPLED / slots.len().max(1)).max(KEYS_PER_SLOT_MIN);
     let mut sizes = SlotNumbers::new();
     let mut pipeline = Pipeline::new(server);
     for (database, _) in info.databases() {
         pipeline.server.ask(&["SELECT", database]).await?;
         for slots in slots.chunks(SLOTS_AT_ONCE) {
-            let sampled = sample(&mut pipeline, slots)
+            let sampled = sample(&mut pipeline, slots, keys_per_slot)
                 .await
                 .with_context(|| format!("cannot sample the keys of {}", group.charted.primary.address))?;
             for (slot, bytes) in slots.iter().zip(sampled) {
@@ -129,11 +132,12 @@ async fn memory(mut server: RemoteServer, group: &SurveyedGroup) -> Result<SlotN
     Ok(sizes)
 }
 
-/// For each slot, its number of keys times the mean size of a few.
-async fn sample(pipeline: &mut Pipeline, slots: &[HashSlot]) -> Result<Vec<u64>> {
+/// For each slot, its number of keys times the mean size of up to `keys_per_slot` of them.
+async fn sample(pipeline: &mut Pipeline, slots: &[HashSlot], keys_per_slot: usize) -> Result<Vec<u64>> {
+    let count = keys_per_slot.to_string();
     for slot in slots.iter().map(ToString::to_string) {
         pipeline.push(&[b"CLUSTER", b"COUNTKEYSINSLOT", slot.as_bytes()]);
-        pipeline.push(&[b"CLUSTER", b"GETKEYSINSLOT", slot.as_bytes(), KEYS_SAMPLED]);
+        pipeline.push(&[b"CLUSTER", b"GETKEYSINSLOT", slot.as_bytes(), count.as_bytes()]);
     }
     let listed = pipeline.exchange().await?;
     let listed = listed.as_chunks().0;
@@ -146,7 +150,7 @@ async fn sample(pipeline: &mut Pipeline, slots: &[HashSlot]) -> Result<Vec<u64>>
         // A key that has gone meanwhile has no size.
         let sizes: Vec<u64> =
             usages.by_ref().take(items_of(keys).len()).filter_map(|usage| number_of(&usage)).collect();
-        let mean = sizes.iter().map(|size| size / sizes.len() as u64).sum::<u64>();
+        let mean = sizes.iter().copied().fold(0, u64::saturating_add).checked_div(sizes.len() as u64).unwrap_or(0);
         mean.saturating_mul(number_of(count).unwrap_or(0))
     };
     Ok(listed.iter().map(estimate).collect())
