@@ -127,8 +127,11 @@ def all_primaries_die_and_the_replicas_get_takeover(cluster: HostedCluster) -> N
     for node in nodes[:3]:
         node.kill()
     outlast_node_timeout()
-    for node in nodes[3:]:
-        node.order("CLUSTER FAILOVER TAKEOVER")
+    nodes[3].order("CLUSTER FAILOVER TAKEOVER")
+    for node in nodes[4:]:
+        # Once there is a majority again, a replica may take over by itself before it gets the order.
+        reply = node.ask("CLUSTER FAILOVER TAKEOVER")
+        assert reply == "OK" or node.is_primary(), f"{node} answers with {reply}"
 
 
 @mishap()
