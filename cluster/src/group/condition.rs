@@ -131,6 +131,9 @@ pub(super) struct ClusterWeight {
 /// Writes and a stop wait at most this many timeouts for a successor to catch up.
 pub const HANDOVER_TIMEOUTS: u64 = 2;
 
+/// An order for a switchover gets an error after this many timeouts.
+pub(super) const SWITCHOVER_TIMEOUTS: u64 = 2 * HANDOVER_TIMEOUTS;
+
 /// After this time without progress, a node reports a hindrance.
 #[must_use]
 pub fn stall_ms(timeout_ms: u64) -> u64 {

@@ -49,13 +49,24 @@ fn stall(node: &GroupNode, requests: &str) -> TcpStream {
     sleeper
 }
 
-#[test]
-fn a_forced_failover_takes_the_role_from_a_primary_that_wakes_with_more_writes() {
+fn force_against_a_primary_that_wakes_with_more_writes(times: usize) {
     let [a, b, _c, _d, _e] = cluster_with(30_000, "--enable-debug-command yes");
     let _sleeper = stall(&a, "MULTI\r\nINCR k\r\nDEBUG SLEEP 10\r\nEXEC\r\n");
-    assert_eq!(b.ask("CLUSTER FAILOVER FORCE"), "OK");
+    for _ in 0..times {
+        assert_eq!(b.ask("CLUSTER FAILOVER FORCE"), "OK");
+    }
     wait_until("the node that has asked to serve", || ask(&mut connect(&b.server), "SET {k}other 1") == "OK");
     assert_eq!(b.ask("GET k"), "2");
+}
+
+#[test]
+fn a_forced_failover_takes_the_role_from_a_primary_that_wakes_with_more_writes() {
+    force_against_a_primary_that_wakes_with_more_writes(1);
+}
+
+#[test]
+fn a_forced_failover_takes_the_role_if_it_is_repeated_during_its_election() {
+    force_against_a_primary_that_wakes_with_more_writes(2);
 }
 
 #[test]

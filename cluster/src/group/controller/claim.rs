@@ -1,7 +1,7 @@
 //! What follows a forced election. The longest log wins it, so the node that has asked may still lack the role.
 
 use super::local::LocalNode;
-use super::switchovers::SWITCHOVER_TIMEOUTS;
+use crate::group::condition::SWITCHOVER_TIMEOUTS;
 use crate::group::names::GroupId;
 
 /// This node's claim to the role, from the opening of its election until it has asked the winner to hand over.

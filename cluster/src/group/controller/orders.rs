@@ -92,7 +92,15 @@ impl GroupController {
     }
 
     pub(super) fn answer_requests(&mut self) {
-        while self.requests.answer_first(&mut self.local, &mut self.outbox) {
+        loop {
+            // FORCE asks for this at once if no primary can hand over, as during an earlier election.
+            let is_forced_election = matches!(self.requests.first_changes(), [MapChange::Elect { .. }]);
+            if !self.requests.answer_first(&mut self.local, &mut self.outbox) {
+                return;
+            }
+            if is_forced_election {
+                self.switchovers.claim_role(&self.local);
+            }
             self.advance_requests(false);
         }
     }

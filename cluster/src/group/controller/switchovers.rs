@@ -6,12 +6,9 @@ use super::fitness::Fitness;
 use super::local::LocalNode;
 use super::outbox::Outbox;
 use super::requests::{NO_TICKET, REQUESTS_MAX, Requests};
-use crate::group::condition::HANDOVER_TIMEOUTS;
+use crate::group::condition::{HANDOVER_TIMEOUTS, SWITCHOVER_TIMEOUTS};
 use crate::group::map::{MapChange, Reign};
 use crate::group::names::NodeId;
-
-/// An order for a switchover gets an error after this many timeouts.
-pub(super) const SWITCHOVER_TIMEOUTS: u64 = 2 * HANDOVER_TIMEOUTS;
 
 /// A switchover on the node whose client waits for it.
 #[derive(Debug)]
@@ -55,6 +52,13 @@ impl Switchovers {
         self.pending.push(order);
     }
 
+    /// A client has forced an election. If that is open and another node wins it, this node asks for a handover.
+    pub fn claim_role(&mut self, local: &LocalNode) {
+        if let Some(claim) = Claim::of_open_election(local) {
+            self.claim = Some(claim);
+        }
+    }
+
     pub fn advance(
         &mut self,
         local: &LocalNode,
@@ -72,7 +76,7 @@ impl Switchovers {
         for mut order in std::mem::take(&mut self.pending) {
             if let Some(outcome) = outcome_of_switchover(local, duties, &order) {
                 if order.is_forced && outcome.is_ok() {
-                    self.claim = Claim::of_open_election(local);
+                    self.claim_role(local);
                 }
                 outbox.answer(order.ticket, outcome);
                 continue;
