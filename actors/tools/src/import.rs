@@ -283,18 +283,22 @@ impl Import<'_> {
 
     /// After an error or a signal, the target may hold a part of the source.
     pub async fn write(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
-        let written = unless(Signals::catch()?.next(), self.send_all(plan, tally, progress)).await;
-        written.unwrap_or_else(|| Err(anyhow!("interrupted after {}", counted(tally.imported, "key"))))
+        let mut signals = Signals::catch()?;
+        let sent = unless(signals.next(), self.send_data(plan, tally, progress)).await;
+        let interruption = || anyhow!("interrupted after {}", counted(tally.imported, "key"));
+        sent.ok_or_else(interruption)??;
+        let created = unless(signals.next(), indexes::create(&plan.indexes, self.access, plan.layout.clone())).await;
+        let created = created.unwrap_or_else(|| Err(interruption()));
+        let notes = created.map_err(|error| indexes::name_incomplete(error, &plan.indexes, self.rules))?;
+        notes.iter().for_each(|note| progress.say(note));
+        Ok(())
     }
 
-    async fn send_all(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
+    async fn send_data(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
         // The values of a plug-in's types need their library.
         plan.libraries.load(self.access, &mut plan.layout.clone()).await?;
         let mode = if self.rules.replaces { SendMode::Replace } else { SendMode::Keep };
-        self.send_keys(plan, mode, tally, progress).await?;
-        let notes = indexes::create(&plan.indexes, self.access, plan.layout.clone()).await?;
-        notes.iter().for_each(|note| progress.say(note));
-        Ok(())
+        self.send_keys(plan, mode, tally, progress).await
     }
 
     async fn send_keys(

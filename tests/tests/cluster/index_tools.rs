@@ -47,6 +47,22 @@ fn indexes_of_redis_are_imported_and_outlast_a_backup_of_the_cluster() {
 }
 
 #[test]
+fn an_import_that_fails_within_a_definition_says_how_to_complete_it() {
+    let (source, target) = (start(&[]), start(&[]));
+    let filling = FILLING.split(';').filter(|request| !request.contains("TEMPORARY"));
+    filling.chain(["SAVE"]).for_each(|request| drop(ask_ok(&mut connect(&source), request)));
+    let file = source.folder().join("dump.rdb").to_string_lossy().into_owned();
+    let (words, mut client) = (["import", &file, &target.address.to_string()], connect(&target));
+    ask_ok(&mut client, "ACL SETUSER default -ft.synupdate");
+    assert_has(&failing_tool(&words), "would keep them so: books. First drop each by FT.DROPINDEX NAME KEEPDOCS");
+    ask_ok(&mut client, "ACL SETUSER default +ft.synupdate");
+    ask_ok(&mut client, "FT.DROPINDEX books KEEPDOCS");
+    assert_eq!(ask(&mut client, "DBSIZE"), "2");
+    assert_has(&tool(&words), "2 search indexes");
+    assert_defined(|request| ask(&mut client, request));
+}
+
+#[test]
 fn a_backup_and_its_conversion_keep_the_definitions() {
     for options in [&["--appendonly", "yes"][..], &["--appendonly", "yes", "--storage-engine", "fjall"]] {
         let (source, mut target) = (start(options), start(&["--appendonly", "no"]));

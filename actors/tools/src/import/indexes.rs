@@ -34,6 +34,18 @@ pub async fn plan(
     })
 }
 
+/// Adds advice to an error of [`create`]. A later run cannot tell an incomplete index from one of the target's own, and keeps it.
+pub fn name_incomplete(error: anyhow::Error, plan: &IndexPlan, rules: &ImportRules) -> anyhow::Error {
+    if plan.stepwise.is_empty() || rules.replaces {
+        return error;
+    }
+    anyhow!(
+        "{error:#}. These indexes may lack fields or synonyms, and another run would keep them so: {}. First drop each by \
+         FT.DROPINDEX NAME KEEPDOCS, which deletes no key",
+        plan.stepwise.join(", ")
+    )
+}
+
 /// Begins again after a failover. Returns sentences about the aliases that the target has kept.
 pub async fn create(plan: &IndexPlan, access: &GroupAccess, mut layout: TargetLayout) -> Result<Vec<String>> {
     if plan.is_empty() {

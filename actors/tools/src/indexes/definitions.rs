@@ -26,6 +26,8 @@ pub struct IndexPlan {
     pub creations: Vec<Words>,
     /// The number of indexes that it creates.
     pub count: usize,
+    /// The names of those that take several commands, so that a failure can leave them incomplete.
+    pub stepwise: Vec<String>,
     /// Sentences about the indexes that it leaves out.
     pub notes: Vec<String>,
 }
@@ -144,6 +146,7 @@ impl Definitions {
             plan.removals.extend(existing.contains(name).then(|| drop_command(name)));
             plan.creations.extend(commands.iter().cloned());
             plan.count += 1;
+            plan.stepwise.extend((commands.len() > 1).then(|| name.escape_ascii().to_string()));
         }
         let add_alias = if replaces { b"FT.ALIASUPDATE" } else { ADD_ALIAS };
         plan.creations.extend(self.aliases.iter().map(|(alias, name)| words(&[add_alias, alias, name])));
