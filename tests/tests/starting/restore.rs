@@ -183,6 +183,8 @@ fn the_data_before_the_last_flush_is_restored_without_a_time() {
         let [data, backup, last, first, continued] =
             ["", "backup", "last", "first", "continued"].map(|name| at(&server, name));
         let value_in = |copy: &str| run(&started_on("ours", &options, &files_in(copy.as_ref())), "GET key");
+        // A new engine's first checkpoint waits for no grace, so it must not come after the flushes.
+        rewrite(&server);
         run(&server, "SET key early\nWAITAOF 1 0 0");
         tool(&["backup", &data, &backup]);
         assert_says(&failing_tool(&["restore", "--to", "before-flush", &data, &last]), &["no FLUSHALL or FLUSHDB"]);
