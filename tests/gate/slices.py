@@ -27,6 +27,9 @@ ON_FJALL = "SIMURGH_STORAGE_ENGINE=fjall"
 # Every key leaves memory after every command. That takes several syncs, so the files lie in memory.
 COLD = f"TMPDIR=/dev/shm SIMURGH_ENGINE_DROP_KEYS=yes {ON_FJALL}"
 CASES = "target/debug/cases check ours tests/cases/*.case"
+# Tests of a paused replica expect the primary to hold some of 14 MB, but the sockets of a recent Linux may take all.
+# This sets the older bound in the stage's own namespace, unless a container forbids it.
+SMALL_SOCKETS = "echo 4096 131072 6291456 > /proc/sys/net/ipv4/tcp_rmem || true"
 # The width of a stage that starts up to hundreds of busy threads.
 ALONE = Lane.SERVERS.width
 
@@ -131,7 +134,7 @@ def suites(plan: Plan) -> Iterator[Stage]:
         yield serving(f"tcl-cluster-{number}", f"tests/tcl/run --cluster {part}", width=ALONE, about="cluster_suite")
     for suite in "redis-8.2", "valkey":
         for number, part in parts(3):
-            command = f"tests/tcl/run --replication --suite {suite} {part}"
+            command = f"{SMALL_SOCKETS}\ntests/tcl/run --replication --suite {suite} {part}"
             about = "actors/replication/ replication_suite"
             yield serving(f"tcl-replication-{suite}-{number}", command, width=ALONE, about=about)
     yield tcl("tcl-contradictions", "tests/tcl/run redis-8.2.3 --suite valkey --contradictions")
