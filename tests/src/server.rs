@@ -400,6 +400,7 @@ impl Drop for Server {
         if self.folder.as_os_str().is_empty() {
             return;
         }
+        crate::signal::kill_upgraded(&self.folder);
         let log = self.whole_log();
         let _ = std::fs::remove_dir_all(&self.folder);
         // A failed actor is restarted and clients reconnect, so nothing else may show the error.

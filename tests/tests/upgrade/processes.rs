@@ -80,6 +80,16 @@ fn killing_the_first_process_stops_the_new_one_in_order() {
 }
 
 #[test]
+fn a_test_leaves_no_upgraded_process_behind_even_if_it_cannot_stop() {
+    let server = saving_server();
+    upgrade(&server);
+    let new = serving_process(&server);
+    signal("STOP", &new);
+    drop(server);
+    wait_for_end(&new);
+}
+
+#[test]
 fn killing_a_later_old_process_during_the_probation_leaves_the_new_one_serving() {
     let mut server = saving_server();
     upgrade(&server);
