@@ -13,5 +13,10 @@ class Peer(pykit.Server):
         super().__init__(binary, *options, folder=directory, port=port)
 
     def wait(self, *fields):
-        """Waits until INFO shows none of `fields`."""
-        pykit.wait_for(lambda: not any(field in self.command("INFO", "persistence") for field in fields), seconds=600)
+        """Waits until one reply of INFO shows none of `fields`. A scheduled rewrite may begin between two replies."""
+
+        def shows_none():
+            info = self.command("INFO", "persistence")
+            return not any(field in info for field in fields)
+
+        pykit.wait_for(shows_none, seconds=600)
