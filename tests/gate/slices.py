@@ -27,8 +27,8 @@ ON_FJALL = "SIMURGH_STORAGE_ENGINE=fjall"
 # Every key leaves memory after every command. That takes several syncs, so the files lie in memory.
 COLD = f"TMPDIR=/dev/shm SIMURGH_ENGINE_DROP_KEYS=yes {ON_FJALL}"
 CASES = "target/debug/cases check ours tests/cases/*.case"
-# Tests of a paused replica expect the primary to hold some of 14 MB, but the sockets of a recent Linux may take all.
-# This sets the older bound in the stage's own namespace, unless a container forbids it.
+# A Tcl test writes 14 MB for a paused replica, and expects 2 MB to stay in the primary. A receive buffer of 32 MiB
+# can take it all. This allows 6 MiB in the stage's own namespace, unless a container forbids the change.
 SMALL_SOCKETS = "echo 4096 131072 6291456 > /proc/sys/net/ipv4/tcp_rmem || true"
 # The width of a stage that starts up to hundreds of busy threads.
 ALONE = Lane.SERVERS.width
