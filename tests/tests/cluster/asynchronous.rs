@@ -78,6 +78,32 @@ fn a_forced_failover_replaces_a_primary_that_is_heard_but_stalls() {
 }
 
 #[test]
+fn a_forced_failover_that_is_repeated_without_end_still_replaces_a_primary_that_stalls() {
+    let [a, b, _c, _d, _e] = cluster_with(5000, "--enable-debug-command yes");
+    let _sleeper = stall(&a, "DEBUG SLEEP 600\r\n");
+    wait_until("the new primary to serve", || {
+        b.ask("CLUSTER FAILOVER FORCE");
+        std::thread::sleep(Duration::from_secs(1));
+        ask(&mut connect(&b.server), "INCR k") == "2"
+    });
+}
+
+#[test]
+fn a_forced_failover_during_a_long_full_sync_takes_the_role_after_it() {
+    let [a, b, c, d, _e] = cluster(30_000);
+    let mut client = connect(&a.server);
+    for number in 0..8 {
+        assert_eq!(ask(&mut client, &format!("SET {{k}}{number} 1")), "OK");
+    }
+    for node in [&a, &b, &c] {
+        assert_eq!(node.ask("CONFIG SET rdb-key-save-delay 1000000"), "OK");
+    }
+    assert_eq!(d.ask(&format!("CLUSTER REPLICATE {}", a.ask("CLUSTER MYID"))), "OK");
+    wait_until("the new replica to take the order", || d.ask("CLUSTER FAILOVER FORCE") == "OK");
+    wait_until("the node that has asked to serve", || ask(&mut connect(&d.server), "INCR k") == "2");
+}
+
+#[test]
 fn the_last_replica_takes_over() {
     let [mut a, mut b, c, _d, _e] = cluster(3000);
     a.server.kill();

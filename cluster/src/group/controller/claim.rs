@@ -9,8 +9,8 @@ pub(super) struct Claim {
     group: GroupId,
     /// The epoch of the election.
     epoch: u64,
-    /// When another node has won.
-    lost_ms: Option<u64>,
+    /// When another node has won, or when this node last received a part of a full sync from it.
+    waiting_since_ms: Option<u64>,
     /// When the winner was first able to hand over.
     asked_ms: Option<u64>,
 }
@@ -18,6 +18,8 @@ pub(super) struct Claim {
 pub(super) enum ClaimStep {
     Wait,
     AskForHandover,
+    /// The winner has not become able to hand over to this node.
+    GiveUp,
     End,
 }
 
@@ -25,7 +27,7 @@ impl Claim {
     /// `None` unless an election is open that prefers this node.
     pub fn of_open_election(local: &LocalNode) -> Option<Self> {
         let election = local.membership.record()?.election.filter(|it| it.preferred == Some(local.id()))?;
-        Some(Self { group: local.membership.group()?, epoch: election.epoch, lost_ms: None, asked_ms: None })
+        Some(Self { group: local.membership.group()?, epoch: election.epoch, waiting_since_ms: None, asked_ms: None })
     }
 
     pub fn step(&mut self, local: &LocalNode) -> ClaimStep {
@@ -37,9 +39,12 @@ impl Claim {
         let Some(reign) = group.current_reign().filter(|reign| reign.primary != local.id()) else {
             return ClaimStep::End;
         };
+        if is_syncing(local, reign.epoch) {
+            self.waiting_since_ms = Some(local.now_ms);
+        }
         let timeout_ms = local.settings.rules.timeout_ms;
-        if local.now_ms - *self.lost_ms.get_or_insert(local.now_ms) >= SWITCHOVER_TIMEOUTS * timeout_ms {
-            ClaimStep::End
+        if local.now_ms - *self.waiting_since_ms.get_or_insert(local.now_ms) >= SWITCHOVER_TIMEOUTS * timeout_ms {
+            ClaimStep::GiveUp
         } else if !reign.is_active || !reign.members.contains(&local.id()) {
             ClaimStep::Wait
         } else if local.now_ms - *self.asked_ms.get_or_insert(local.now_ms) < timeout_ms {
@@ -49,4 +54,10 @@ impl Claim {
             ClaimStep::End
         }
     }
+}
+
+/// Whether a sync from the primary of `epoch` makes progress. Its length depends on the data, so no time-out can bound it.
+fn is_syncing(local: &LocalNode, epoch: u64) -> bool {
+    let patience_ms = local.settings.rules.slow_save_ms();
+    local.data.link.is_some_and(|link| link.epoch == epoch && !link.is_up && link.silent_ms < patience_ms)
 }

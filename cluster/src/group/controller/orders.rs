@@ -1,5 +1,6 @@
 //! What operators ask for: hands each order to its part, and carries it on until it has an answer.
 
+use super::claim::Claim;
 use super::joining::Heritage;
 use super::recovery::overrides_majority;
 use super::{GroupController, Order};
@@ -43,6 +44,10 @@ impl GroupController {
                     vec![MapChange::SetUsers { changes, seen }],
                 );
             }
+            Order::Change(changes) if self.repeats_own_election(&changes) => {
+                self.switchovers.claim_role(&self.local);
+                Ok(())
+            }
             Order::Change(changes) => return self.requests.queue(&self.local, &mut self.outbox, ticket, changes),
             Order::Meet(address) => match self.meetings.begin(&self.local, ticket, address) {
                 Ok(()) => return self.send_meetings(),
@@ -56,6 +61,13 @@ impl GroupController {
             }
         };
         self.outbox.answer(ticket, outcome);
+    }
+
+    /// Whether FORCE asks for the election that is open. A new one would begin the wait for the primary's last writes anew.
+    fn repeats_own_election(&self, changes: &[MapChange]) -> bool {
+        changes == [MapChange::Elect { accepts_loss: false }]
+            && self.local.has_majority()
+            && Claim::of_open_election(&self.local).is_some()
     }
 
     /// Refuses a removal after which the group could not work.

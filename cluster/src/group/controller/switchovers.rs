@@ -70,6 +70,10 @@ impl Switchovers {
     ) {
         match self.claim.as_mut().map(|claim| claim.step(local)) {
             Some(ClaimStep::AskForHandover) if is_tick => duties.ask_for_handover(local, fitness, outbox, local.id()),
+            Some(ClaimStep::GiveUp) => {
+                outbox.warn("the forced failover ends without the role: another node has won, and this one has not caught up with it".to_owned());
+                self.claim = None;
+            }
             Some(ClaimStep::End) => self.claim = None,
             Some(ClaimStep::AskForHandover | ClaimStep::Wait) | None => {}
         }
