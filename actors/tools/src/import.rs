@@ -30,7 +30,7 @@ use crate::cluster::progress::Progress;
 use crate::connect_options::{self, ConnectOptions};
 use crate::folder::cannot;
 use crate::group::access::GroupAccess;
-use crate::indexes::{Definitions, IndexPlan};
+use crate::indexes::{Definitions, IndexPlan, UnfinishedIndexes};
 use crate::moving;
 use crate::url::ServerUrl;
 use crate::user_file::{self, UserFile};
@@ -287,10 +287,16 @@ impl Import<'_> {
         let sent = unless(signals.next(), self.send_data(plan, tally, progress)).await;
         let interruption = || anyhow!("interrupted after {}", counted(tally.imported, "key"));
         sent.ok_or_else(interruption)??;
-        let created = unless(signals.next(), indexes::create(&plan.indexes, self.access, plan.layout.clone())).await;
-        let created = created.unwrap_or_else(|| Err(interruption()));
-        let notes = created.map_err(|error| indexes::name_incomplete(error, &plan.indexes, self.rules))?;
-        notes.iter().for_each(|note| progress.say(note));
+        let unfinished = UnfinishedIndexes::default();
+        let creation = indexes::create(&plan.indexes, &unfinished, self.access, plan.layout.clone());
+        match unless(signals.next(), creation).await.unwrap_or_else(|| Err(interruption())) {
+            Ok(notes) => notes.iter().for_each(|note| progress.say(note)),
+            Err(error) => {
+                let removal = indexes::remove_unfinished(&unfinished, self.access, plan.layout.clone());
+                let is_removed = matches!(unless(signals.next(), removal).await, Some(Ok(())));
+                return Err(if is_removed { error } else { indexes::name_unfinished(&error, &unfinished) });
+            }
+        }
         Ok(())
     }
 

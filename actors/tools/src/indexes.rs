@@ -11,5 +11,7 @@ mod definitions;
 mod server;
 
 pub use catalog::SourceCatalog;
-pub use definitions::{Definitions, IndexPlan, counted_indexes};
-pub use server::{IndexRefusal, check_right, index_names, search_info, until_built};
+pub use definitions::{Definitions, IndexPlan, counted_indexes, delete_alias_command};
+pub use server::{
+    IndexRefusal, UnfinishedIndexes, check_right, index_names, is_index_or_alias, search_info, until_built,
+};

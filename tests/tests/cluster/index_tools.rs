@@ -2,6 +2,7 @@
 
 use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, start, start_program, tool};
+use simurgh_tests::server::Server;
 
 const FILLING: &str = "FT.CREATE books PREFIX 1 b: SKIPINITIALSCAN SCHEMA title TEXT;FT.ALIASADD shelf books;\
                        FT.SYNUPDATE books g bird fowl;FT.DICTADD words simurgh;FT.CREATE taken PREFIX 1 b: SCHEMA title TAG;\
@@ -46,15 +47,52 @@ fn indexes_of_redis_are_imported_and_outlast_a_backup_of_the_cluster() {
     assert_defined(|request| cluster.ask(2, request));
 }
 
-#[test]
-fn an_import_that_fails_within_a_definition_says_how_to_complete_it() {
-    let (source, target) = (start(&[]), start(&[]));
+/// A server that has saved the lasting indexes of `FILLING`, and the path of that file.
+fn saved_source() -> (Server, String) {
+    let source = start(&[]);
     let filling = FILLING.split(';').filter(|request| !request.contains("TEMPORARY"));
     filling.chain(["SAVE"]).for_each(|request| drop(ask_ok(&mut connect(&source), request)));
     let file = source.folder().join("dump.rdb").to_string_lossy().into_owned();
+    (source, file)
+}
+
+#[test]
+fn an_import_that_fails_within_a_definition_is_completed_by_the_next() {
+    let (_source, file) = saved_source();
+    for options in [&[][..], &["--replace"]] {
+        let target = start(&[]);
+        let (words, mut client) = (["import", &file, &target.address.to_string()], connect(&target));
+        ask_ok(&mut client, "ACL SETUSER default -ft.synupdate");
+        assert_has(&failing_tool(&[&words, options].concat()), "refused FT.SYNUPDATE books");
+        assert_eq!(ask(&mut client, "FT._LIST"), "");
+        assert_eq!(ask(&mut client, "DBSIZE"), "2");
+        ask_ok(&mut client, "ACL SETUSER default +ft.synupdate");
+        assert_has(&tool(&words), "2 search indexes");
+        assert_defined(|request| ask(&mut client, request));
+    }
+}
+
+#[test]
+fn an_import_keeps_an_alias_with_the_name_of_its_index_unless_it_replaces() {
+    let ((_source, file), target) = (saved_source(), start(&[]));
+    let (address, mut client) = (target.address.to_string(), connect(&target));
+    ask_ok(&mut client, "FT.CREATE own SCHEMA price NUMERIC");
+    ask_ok(&mut client, "FT.ALIASADD books own");
+    assert_has(&tool(&["import", &file, &address]), "has the alias books, and keeps it");
+    assert_has(&ask(&mut client, "FT.INFO books"), "price");
+    tool(&["import", &file, &address, "--replace"]);
+    assert_defined(|request| ask(&mut client, request));
+    ask_ok(&mut client, "FT.DROPINDEX books KEEPDOCS");
+    assert!(!ask(&mut client, "FT.INFO books").contains("price"), "the alias is gone");
+    assert_has(&ask(&mut client, "FT.INFO own"), "price");
+}
+
+#[test]
+fn an_import_that_cannot_remove_an_incomplete_index_says_how_to_complete_it() {
+    let ((_source, file), target) = (saved_source(), start(&[]));
     let (words, mut client) = (["import", &file, &target.address.to_string()], connect(&target));
-    ask_ok(&mut client, "ACL SETUSER default -ft.synupdate");
-    assert_has(&failing_tool(&words), "would keep them so: books. First drop each by FT.DROPINDEX NAME KEEPDOCS");
+    ask_ok(&mut client, "ACL SETUSER default -ft.synupdate -ft._dropindexifx");
+    assert_has(&failing_tool(&words), "would keep them so: books. First drop each that FT._LIST shows");
     ask_ok(&mut client, "ACL SETUSER default +ft.synupdate");
     ask_ok(&mut client, "FT.DROPINDEX books KEEPDOCS");
     assert_eq!(ask(&mut client, "DBSIZE"), "2");

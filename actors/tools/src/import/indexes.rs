@@ -6,7 +6,11 @@ use super::link::{connect_durably, is_passing};
 use super::{ImportRules, Purpose};
 use crate::cluster::chart::Chart;
 use crate::group::access::GroupAccess;
-use crate::indexes::{Definitions, IndexPlan, IndexRefusal, check_right, index_names};
+use crate::indexes::{
+    Definitions, IndexPlan, IndexRefusal, UnfinishedIndexes, check_right, delete_alias_command, index_names,
+    is_index_or_alias,
+};
+use crate::remote::RemoteServer;
 use anyhow::{Context as _, Result, anyhow};
 use simurgh_store::verdict::Verdict;
 use std::collections::BTreeSet;
@@ -15,7 +19,7 @@ const WAY_OUT: &str = "`simurgh import --skip-indexes` leaves the indexes out";
 
 /// Fails if a primary would take no definitions.
 pub async fn plan(
-    definitions: Definitions,
+    mut definitions: Definitions,
     rules: &ImportRules,
     primaries: &mut [CheckedPrimary],
     verdict: &mut Verdict,
@@ -28,36 +32,90 @@ pub async fn plan(
         let names = index_names(server).await?;
         existing.extend(names.with_context(|| format!("{} refuses FT._LIST. {WAY_OUT}", server.url.address))?);
     }
-    Ok(match rules.purpose {
-        Purpose::Restore => definitions.plan(&existing, true),
-        Purpose::Import | Purpose::Refill(_) => definitions.plan_beside_keys(&existing, rules.replaces, verdict),
-    })
+    let aliases = match primaries.first_mut() {
+        Some(primary) if !existing.is_empty() => {
+            names_taken_by_aliases(&definitions, &existing, &mut primary.server).await?
+        }
+        _ => BTreeSet::new(),
+    };
+    let replaces = rules.replaces || matches!(rules.purpose, Purpose::Restore);
+    if !replaces {
+        definitions.leave_out(&aliases);
+    }
+    let mut plan = match rules.purpose {
+        Purpose::Restore => definitions.plan(&existing, replaces),
+        Purpose::Import | Purpose::Refill(_) => definitions.plan_beside_keys(&existing, replaces, verdict),
+    };
+    for alias in aliases {
+        if plan.creations.contains_key(&alias) {
+            plan.removals.push(delete_alias_command(&alias));
+        } else {
+            let name = alias.escape_ascii();
+            plan.notes
+                .push(format!("The target has the alias {name}, and keeps it instead of the index of that name."));
+        }
+    }
+    Ok(plan)
 }
 
-/// Adds advice to an error of [`create`]. A later run cannot tell an incomplete index from one of the target's own, and keeps it.
-pub fn name_incomplete(error: anyhow::Error, plan: &IndexPlan, rules: &ImportRules) -> anyhow::Error {
-    if plan.stepwise.is_empty() || rules.replaces {
-        return error;
+/// An index of such a name would take over the queries of the target's alias.
+async fn names_taken_by_aliases(
+    definitions: &Definitions,
+    existing: &BTreeSet<Vec<u8>>,
+    server: &mut RemoteServer,
+) -> Result<BTreeSet<Vec<u8>>> {
+    let mut aliases = BTreeSet::new();
+    for name in definitions.index_names().filter(|name| !existing.contains(*name)) {
+        if is_index_or_alias(server, name).await? {
+            aliases.insert(name.clone());
+        }
     }
+    Ok(aliases)
+}
+
+/// Follows a failure of [`create`]. A later run could not tell an incomplete index from one of the target's own, and would keep it.
+pub async fn remove_unfinished(
+    unfinished: &UnfinishedIndexes,
+    access: &GroupAccess,
+    mut layout: TargetLayout,
+) -> Result<()> {
+    if unfinished.names().is_empty() {
+        return Ok(());
+    }
+    // If the node that is asked does not answer, the known primary may still be right.
+    let _ = layout.refresh(access).await;
+    unfinished.remove_from(&mut connect_to_primary(access, &layout.chart).await?).await
+}
+
+/// Adds advice to an error of [`create`], for the case that [`remove_unfinished`] has failed too.
+pub fn name_unfinished(error: &anyhow::Error, unfinished: &UnfinishedIndexes) -> anyhow::Error {
     anyhow!(
-        "{error:#}. These indexes may lack fields or synonyms, and another run would keep them so: {}. First drop each by \
-         FT.DROPINDEX NAME KEEPDOCS, which deletes no key",
-        plan.stepwise.join(", ")
+        "{error:#}. These indexes may lack fields or synonyms, and another run would keep them so: {}. First drop each that \
+         FT._LIST shows by FT.DROPINDEX NAME KEEPDOCS, which deletes no key",
+        unfinished.names().join(", ")
     )
 }
 
+/// One primary defines indexes for a whole cluster.
+async fn connect_to_primary(access: &GroupAccess, chart: &Chart) -> Result<RemoteServer> {
+    let (address, _) = chart.primaries().next().context("the target has no primary")?;
+    Ok(connect_durably(access, address).await?.0)
+}
+
 /// Begins again after a failover. Returns sentences about the aliases that the target has kept.
-pub async fn create(plan: &IndexPlan, access: &GroupAccess, mut layout: TargetLayout) -> Result<Vec<String>> {
+pub async fn create(
+    plan: &IndexPlan,
+    unfinished: &UnfinishedIndexes,
+    access: &GroupAccess,
+    mut layout: TargetLayout,
+) -> Result<Vec<String>> {
     if plan.is_empty() {
         return Ok(Vec::new());
     }
-    let attempt = async |chart: &Chart| {
-        // One primary defines indexes for a whole cluster.
-        let (address, _) = chart.primaries().next().context("the target has no primary")?;
-        match plan.send(&mut connect_durably(access, address).await?.0).await {
-            Err(error) if error.downcast_ref::<IndexRefusal>().is_none_or(|it| is_passing(&it.reply)) => Err(error),
-            outcome => Ok(outcome),
-        }
+    let attempt = async |chart: &Chart| match plan.send(&mut connect_to_primary(access, chart).await?, unfinished).await
+    {
+        Err(error) if error.downcast_ref::<IndexRefusal>().is_none_or(|it| is_passing(&it.reply)) => Err(error),
+        outcome => Ok(outcome),
     };
     layout.repeat(access, "the search indexes were not created", attempt).await?
 }

@@ -23,7 +23,7 @@ pub fn shown(key: &[u8]) -> String {
 pub fn brought(keys: u64, plan: &Plan) -> String {
     let keys = counted(keys, "key");
     let libraries = format!("{} {}", plan.new_libraries, if plan.new_libraries == 1 { "library" } else { "libraries" });
-    match plan.indexes.count {
+    match plan.indexes.creations.len() {
         0 => format!("{keys} and {libraries}"),
         count => format!("{keys}, {libraries} and {}", counted_indexes(count)),
     }

@@ -19,22 +19,21 @@ pub struct Definitions {
     terms: BTreeSet<Words>,
 }
 
-/// The commands for one target. The removals come first.
+/// The commands for one target, in the order of the fields.
 #[derive(Default)]
 pub struct IndexPlan {
     pub removals: Vec<Words>,
-    pub creations: Vec<Words>,
-    /// The number of indexes that it creates.
-    pub count: usize,
-    /// The names of those that take several commands, so that a failure can leave them incomplete.
-    pub stepwise: Vec<String>,
+    /// For each new index, the commands that create it and its synonyms.
+    pub creations: BTreeMap<Vec<u8>, Vec<Words>>,
+    /// The aliases and the dictionaries.
+    pub additions: Vec<Words>,
     /// Sentences about the indexes that it leaves out.
     pub notes: Vec<String>,
 }
 
 impl IndexPlan {
     pub fn is_empty(&self) -> bool {
-        self.removals.is_empty() && self.creations.is_empty()
+        self.removals.is_empty() && self.creations.is_empty() && self.additions.is_empty()
     }
 }
 
@@ -46,8 +45,12 @@ fn words(parts: &[&[u8]]) -> Words {
     parts.iter().map(|part| part.to_vec()).collect()
 }
 
-fn drop_command(name: &[u8]) -> Words {
+pub fn drop_command(name: &[u8]) -> Words {
     words(&[b"FT._DROPINDEXIFX", name, b"_FORCEKEEPDOCS"])
+}
+
+pub fn delete_alias_command(alias: &[u8]) -> Words {
+    words(&[b"FT._ALIASDELIFX", alias])
 }
 
 /// The keys arrive before the definition, so the index must scan them. The word may also be a prefix or a field's name.
@@ -88,6 +91,10 @@ impl Definitions {
         self.indexes.is_empty() && self.terms.is_empty()
     }
 
+    pub fn index_names(&self) -> impl Iterator<Item = &Vec<u8>> {
+        self.indexes.keys()
+    }
+
     /// For a report.
     pub fn summary(&self) -> String {
         let dictionaries: BTreeSet<_> = self.terms.iter().map(|command| &command[1]).collect();
@@ -115,9 +122,15 @@ impl Definitions {
     /// Removes the TEMPORARY indexes, and returns their names. Such an index deletes all keys under its prefixes when it ends.
     pub fn take_temporary(&mut self) -> BTreeSet<Vec<u8>> {
         let names = std::mem::take(&mut self.temporary);
+        self.leave_out(&names);
+        names
+    }
+
+    /// Removes these indexes with their aliases.
+    pub fn leave_out(&mut self, names: &BTreeSet<Vec<u8>>) {
         self.indexes.retain(|name, _| !names.contains(name));
         self.aliases.retain(|_, name| !names.contains(name));
-        names
+        self.temporary.retain(|name| !names.contains(name));
     }
 
     /// For a target that may have keys of its own, and the indexes `existing`. Those stay, unless it `replaces` them.
@@ -144,13 +157,11 @@ impl Definitions {
                 continue;
             }
             plan.removals.extend(existing.contains(name).then(|| drop_command(name)));
-            plan.creations.extend(commands.iter().cloned());
-            plan.count += 1;
-            plan.stepwise.extend((commands.len() > 1).then(|| name.escape_ascii().to_string()));
+            plan.creations.insert(name.clone(), commands.clone());
         }
         let add_alias = if replaces { b"FT.ALIASUPDATE" } else { ADD_ALIAS };
-        plan.creations.extend(self.aliases.iter().map(|(alias, name)| words(&[add_alias, alias, name])));
-        plan.creations.extend(self.terms.iter().cloned());
+        plan.additions.extend(self.aliases.iter().map(|(alias, name)| words(&[add_alias, alias, name])));
+        plan.additions.extend(self.terms.iter().cloned());
         plan
     }
 
@@ -165,7 +176,7 @@ impl Definitions {
         let dropped = earlier.indexes.keys().filter(|name| !self.indexes.contains_key(*name));
         plan.removals.extend(dropped.map(|name| drop_command(name)));
         let deleted = earlier.aliases.keys().filter(|alias| !self.aliases.contains_key(*alias));
-        plan.removals.extend(deleted.map(|alias| words(&[b"FT._ALIASDELIFX", alias])));
+        plan.removals.extend(deleted.map(|alias| delete_alias_command(alias)));
         for portion in earlier.terms.difference(&self.terms) {
             plan.removals.push([&words(&[b"FT.DICTDEL"]), &portion[1..]].concat());
         }
@@ -187,11 +198,15 @@ mod tests {
         String::from_utf8(lines.join(&b';')).unwrap()
     }
 
+    fn creations(plan: &IndexPlan) -> String {
+        text(&plan.creations.values().flatten().chain(&plan.additions).cloned().collect::<Vec<_>>())
+    }
+
     #[test]
     fn only_the_option_of_a_skipped_scan_is_removed() {
         let all = definitions("FT.CREATE i PREFIX 1 SKIPINITIALSCAN SKIPINITIALSCAN SCHEMA skipinitialscan TAG");
         let plan = all.plan(&BTreeSet::new(), false);
-        assert_eq!(text(&plan.creations), "FT._CREATEIFNX i PREFIX 1 SKIPINITIALSCAN SCHEMA skipinitialscan TAG");
+        assert_eq!(creations(&plan), "FT._CREATEIFNX i PREFIX 1 SKIPINITIALSCAN SCHEMA skipinitialscan TAG");
     }
 
     #[test]
@@ -205,7 +220,7 @@ mod tests {
             text(&plan.removals),
             "FT._DROPINDEXIFX other _FORCEKEEPDOCS;FT._DROPINDEXIFX gone _FORCEKEEPDOCS;FT._ALIASDELIFX x;FT.DICTDEL d a b"
         );
-        assert_eq!(text(&plan.creations), "FT._CREATEIFNX other SCHEMA b TAG;FT.DICTADD d b");
+        assert_eq!(creations(&plan), "FT._CREATEIFNX other SCHEMA b TAG;FT.DICTADD d b");
         assert_eq!(now.merge(earlier), Err(b"other".to_vec()));
     }
 }

@@ -1,12 +1,13 @@
 //! Asks a running server about its indexes, gives it definitions, and waits for its builds.
 
-use super::definitions::{ADD_ALIAS, IndexPlan, Words};
+use super::definitions::{ADD_ALIAS, IndexPlan, Words, drop_command};
 use crate::remote::{RemoteInfo, RemoteServer};
 use crate::reply_fields::items_of;
 use crate::waiting::time_since;
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -39,6 +40,11 @@ pub async fn index_names(server: &mut RemoteServer) -> Result<Option<BTreeSet<Ve
     Ok((!matches!(listed, Value::Error(_))).then(|| items_of(&listed).iter().map(bytes_of).collect()))
 }
 
+/// No command lists the aliases, but each stands for its index in FT.INFO.
+pub async fn is_index_or_alias(server: &mut RemoteServer, name: &[u8]) -> Result<bool> {
+    Ok(!matches!(server.exchange(&[b"FT.INFO", name]).await?, Value::Error(_)))
+}
+
 /// Fails if the server has no search, or the user may not create an index. Changes nothing, because the definition is malformed.
 pub async fn check_right(server: &mut RemoteServer) -> Result<()> {
     if let Value::Error(text) = server.exchange(&["FT._CREATEIFNX", "", "ON", "NOTHING", "SCHEMA"]).await? {
@@ -49,11 +55,36 @@ pub async fn check_right(server: &mut RemoteServer) -> Result<()> {
     Ok(())
 }
 
+/// The indexes of which a server may have got only the first commands, so that they lack fields or synonyms.
+#[derive(Default)]
+pub struct UnfinishedIndexes(RefCell<BTreeSet<Vec<u8>>>);
+
+impl UnfinishedIndexes {
+    pub fn names(&self) -> Vec<String> {
+        self.0.borrow().iter().map(|name| name.escape_ascii().to_string()).collect()
+    }
+
+    /// Drops them, but none of their keys.
+    pub async fn remove_from(&self, server: &mut RemoteServer) -> Result<()> {
+        // A drop would follow an alias, so the name must be that of an index.
+        let existing = index_names(server).await?.context("FT._LIST is refused")?;
+        let drops: Vec<Words> = self.0.borrow().intersection(&existing).map(|name| drop_command(name)).collect();
+        send_commands(server, &drops).await.map(drop)
+    }
+}
+
 impl IndexPlan {
     /// Returns a sentence for each alias that the server uses otherwise. Any other error reply is an [`IndexRefusal`].
-    pub async fn send(&self, server: &mut RemoteServer) -> Result<Vec<String>> {
+    pub async fn send(&self, server: &mut RemoteServer, unfinished: &UnfinishedIndexes) -> Result<Vec<String>> {
         send_commands(server, &self.removals).await?;
-        send_commands(server, &self.creations).await
+        for (name, commands) in &self.creations {
+            if commands.len() > 1 {
+                unfinished.0.borrow_mut().insert(name.clone());
+            }
+            send_commands(server, commands).await?;
+            unfinished.0.borrow_mut().remove(name);
+        }
+        send_commands(server, &self.additions).await
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::super::progress::await_builds;
 use super::ClusterMove;
-use crate::indexes::{Definitions, IndexRefusal, index_names};
+use crate::indexes::{Definitions, IndexRefusal, UnfinishedIndexes, index_names};
 use crate::remote::RemoteServer;
 use anyhow::{Context as _, Result};
 use std::collections::BTreeSet;
@@ -49,7 +49,8 @@ impl ClusterMove<'_> {
         target.ask(&["SELECT", "0"]).await?;
         let existing = index_names(target).await?.context("the target refuses FT._LIST")?;
         let plan = wanted.plan_since(&self.target.definitions.borrow(), &existing);
-        plan.send(target).await?;
+        // After a failure, the next plan creates the new and the changed indexes again.
+        plan.send(target, &UnfinishedIndexes::default()).await?;
         self.target.definitions.replace(wanted);
         Ok(())
     }
