@@ -389,6 +389,7 @@ impl Server {
 
     /// Keeps the folder for a person to look at, and says where it is.
     pub fn keep_folder(&mut self) -> PathBuf {
+        crate::signal::kill_upgraded(&self.folder);
         self.kill();
         std::mem::take(&mut self.folder)
     }
@@ -396,11 +397,11 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
+        crate::signal::kill_upgraded(&self.folder);
         self.kill();
         if self.folder.as_os_str().is_empty() {
             return;
         }
-        crate::signal::kill_upgraded(&self.folder);
         let log = self.whole_log();
         let _ = std::fs::remove_dir_all(&self.folder);
         // A failed actor is restarted and clients reconnect, so nothing else may show the error.

@@ -18,6 +18,8 @@ pub fn signal(name: &str, process: &str) {
 /// Kills the processes that upgrades have started for the server in `folder`. Such a process would otherwise try an
 /// orderly stop, and keep running if it cannot write its files because the folder is gone.
 pub fn kill_upgraded(folder: &Path) {
+    // The server names its folder without symbolic links.
+    let Ok(folder) = folder.canonicalize() else { return };
     let arguments = [b"\0--upgraded\0", folder.as_os_str().as_bytes(), b"\0"].concat();
     for process in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
         if std::fs::read(process.path().join("cmdline")).is_ok_and(|line| line.ends_with(&arguments)) {
