@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 90
     # The oracles are packages of Debian 12. The tests create namespaces and boot a Debian tree, which needs privileges.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -29,7 +29,7 @@ jobs:
       - name: Build the packages
         run: >
           docker run --rm --user "$(id -u):$(id -g)" --volume "$PWD:/source" --workdir /source
-          rust:1.95.0-bookworm packaging/build ${{ matrix.kinds }}
+          rust:1.100.1-bookworm packaging/build ${{ matrix.kinds }}
       - run: tests/platforms/first_keys target/packages/simurgh-image/usr/bin/simurgh
       - name: Install the Debian package
         run: |

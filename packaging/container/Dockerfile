@@ -5,7 +5,7 @@
 ARG FILES=compiled
 ARG BASE=debian:bookworm-slim
 
-FROM rust:1.95.0-bookworm AS compiled
+FROM rust:1.100.1-bookworm AS compiled
 ARG FILES
 WORKDIR /source
 COPY . .

@@ -158,7 +158,7 @@ impl CaseRun {
     /// How many clients wait for a key.
     fn blocked_clients(&mut self) -> Result<u64> {
         let info = text_of(&self.observer.ask(&["INFO", "clients"])?);
-        let info = String::from_utf8_lossy(&info).into_owned();
+        let info = String::from_utf8_lossy_owned(info);
         let line = info.lines().find_map(|line| line.strip_prefix("blocked_clients:"));
         Ok(line.context("INFO has no blocked_clients")?.trim().parse()?)
     }

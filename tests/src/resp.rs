@@ -112,7 +112,7 @@ fn aggregate(kind: u8, items: Vec<RespValue>) -> RespValue {
     match kind {
         b'~' => RespValue::Set(items),
         b'>' => RespValue::Push(items),
-        b'%' => RespValue::Map(items.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone())).collect()),
+        b'%' => RespValue::Map(items.as_chunks().0.iter().map(|[key, value]| (key.clone(), value.clone())).collect()),
         _ => RespValue::Array(items),
     }
 }

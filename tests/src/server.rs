@@ -78,7 +78,7 @@ pub fn our_tool(words: &[&str]) -> (bool, String) {
     }
     let output = command.args(words).output().expect("the binary runs");
     let text = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8_lossy(&text).into_owned())
+    (output.status.success(), String::from_utf8_lossy_owned(text))
 }
 
 /// The repository's top folder.
@@ -332,7 +332,7 @@ impl Server {
     /// What it has logged in all its runs.
     pub fn whole_log(&self) -> String {
         let log = std::fs::read(self.folder.join("server.log")).unwrap_or_default();
-        String::from_utf8_lossy(&log).into_owned()
+        String::from_utf8_lossy_owned(log)
     }
 
     /// `kill -9`, and waits until the process is gone.

@@ -55,7 +55,7 @@ pub fn check_directives(values: &ConfigValues) -> Result<(), GroupError> {
 }
 
 fn name(values: &ConfigValues, key: ConfigKey) -> Result<Option<String>, GroupError> {
-    let name = values.filled(key).map(|name| String::from_utf8_lossy(&name).into_owned());
+    let name = values.filled(key).map(String::from_utf8_lossy_owned);
     if name.as_deref().is_none_or(is_valid_name) {
         return Ok(name);
     }

@@ -6,7 +6,6 @@ use simurgh_kernel::os::IS_LINUX;
 use std::ffi::{CStr, c_char, c_void};
 use std::io;
 use std::ptr::null_mut;
-use std::sync::LazyLock;
 
 /// The first two cores use the arenas that exist from the start. If jemalloc refuses a further one, the thread keeps the arena that it has.
 pub fn use_arena(core: usize) {
@@ -71,57 +70,6 @@ pub fn report() -> String {
 pub fn purge() {
     // SAFETY: this control reads and writes nothing. Arena 4096 stands for all arenas.
     unsafe { ffi::mallctl(c"arena.4096.purge".as_ptr(), null_mut(), null_mut(), null_mut(), 0) };
-}
-
-/// What jemalloc says of the slab around an address, and of all slabs of its size class.
-#[derive(Default)]
-#[repr(C)]
-struct Utilization {
-    /// The slab that the next allocations come from.
-    current: usize,
-    free: usize,
-    regions: usize,
-    slab_bytes: usize,
-    free_of_class: usize,
-    regions_of_class: usize,
-}
-
-/// The numbers of a control's name, which save looking it up each time.
-struct Control([usize; 3], usize);
-
-impl Control {
-    fn named(name: &CStr) -> Self {
-        let mut control = Self([0; 3], 3);
-        // SAFETY: the array has as many places as the length says.
-        unsafe { ffi::mallctlnametomib(name.as_ptr(), control.0.as_mut_ptr(), &raw mut control.1) };
-        control
-    }
-
-    /// # Safety
-    /// The control answers this address with a `T`.
-    unsafe fn ask<T: Default>(&self, mut address: usize) -> Option<T> {
-        let (mut answer, mut length) = (T::default(), size_of::<T>());
-        let (question, into) = ((&raw mut address).cast(), (&raw mut answer).cast());
-        // SAFETY: both pointers have the lengths that go with them.
-        let status =
-            unsafe { ffi::mallctlbymib(self.0.as_ptr(), self.1, into, &raw mut length, question, size_of::<usize>()) };
-        (status == 0).then_some(answer)
-    }
-}
-
-/// A slab is emptied unless it is clearly fuller than the average of its class, or is the one that is being filled.
-pub fn is_sparse(address: *const u8) -> bool {
-    static CONTROLS: LazyLock<[Control; 2]> =
-        LazyLock::new(|| [c"arenas.lookup", c"experimental.utilization.query"].map(Control::named));
-    let [arena, utilization] = &*CONTROLS;
-    let address = address.addr();
-    // SAFETY: the first control takes any address, and fails for one that is not jemalloc's. The second needs one that is.
-    let found = unsafe { arena.ask::<u32>(address).and_then(|_| utilization.ask::<Utilization>(address)) };
-    found.is_some_and(|it| {
-        let is_current = (it.current..it.current + it.slab_bytes).contains(&address);
-        let (used, used_of_class) = (it.regions - it.free, it.regions_of_class.saturating_sub(it.free_of_class));
-        it.free > 0 && !is_current && 8 * used * it.regions_of_class <= 9 * used_of_class * it.regions
-    })
 }
 
 /// Switches the calling thread's cache on or off.

@@ -5,5 +5,7 @@
 mod allocator;
 pub mod control;
 mod ffi;
+mod slabs;
 
 pub use allocator::Jemalloc;
+pub use slabs::is_sparse;

@@ -96,8 +96,7 @@ impl<T: Appendable> AppendLock<T> {
         let window = &self.window;
         let length = bytes.len() as u64;
         let fits = |word: u64| word >> BYTE_BITS == tag && (1..=word & BYTES_MAX).contains(&length);
-        let room =
-            window.room.fetch_update(SeqCst, Relaxed, |word| fits(word).then(|| word - length)).ok()? & BYTES_MAX;
+        let room = window.room.try_update(SeqCst, Relaxed, |word| fits(word).then(|| word - length)).ok()? & BYTES_MAX;
         let position = window.end_position.load(Relaxed).wrapping_sub(room - length);
         // SAFETY: the update has reserved these bytes of the lent buffer's spare capacity for this call alone. The window keeps its
         // buffer and its end until the addition below.

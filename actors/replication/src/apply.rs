@@ -268,7 +268,7 @@ impl StreamApplier {
             self.asked_offset = head.offset;
         }
         self.unsynced.truncate(UNSYNCED_MAX - 1);
-        self.unsynced.extend(Some(head).filter(|_| !lacks_write));
+        self.unsynced.extend((!lacks_write).then_some(head));
         self.note_syncs();
         let applied = if withholds { 0 } else { head.offset };
         Some(ReplicaReport { applied: Some(applied), synced: self.synced, round: None }.encode())

@@ -34,7 +34,7 @@ pub(super) fn new_name_of<'a>(node: &'a Node, original: &str) -> Option<&'a [u8]
 pub async fn connect_to(node: &Node, peer: &HostPort, tls: ConfigKey) -> std::io::Result<NetStream> {
     let source = node.configuration.current().settings.text(ConfigKey::BindSourceAddr);
     let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
-    let book = Some(&node.addresses).filter(|_| node.store.commitment.is_in_group());
+    let book = node.store.commitment.is_in_group().then_some(&node.addresses);
     simurgh_protocol::planted!(NamesForgotten, let book = None);
     let socket = connect_by(book, &peer.host, peer.port, source.as_deref()).await?;
     let _ = socket.set_nodelay(true);

@@ -1,7 +1,7 @@
 //! Makes jemalloc the allocator of the process, and gives the node its figures and controls.
 
-use simurgh_jemalloc::Jemalloc;
-use simurgh_jemalloc::control::{self, is_sparse, purge, read_size, report, use_arena, use_thread_cache};
+use simurgh_jemalloc::control::{self, purge, read_size, report, use_arena, use_thread_cache};
+use simurgh_jemalloc::{Jemalloc, is_sparse};
 use simurgh_system::{Allocator, AllocatorFigures};
 
 #[global_allocator]

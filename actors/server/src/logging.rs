@@ -116,7 +116,7 @@ fn repeats_damage(line: &[u8]) -> bool {
         return false;
     }
     let now_ns = simurgh_kernel::time::monotonic_ns();
-    NEXT_AT_NS.fetch_update(Relaxed, Relaxed, |at_ns| (now_ns >= at_ns).then_some(now_ns + PAUSE_NS)).is_err()
+    NEXT_AT_NS.try_update(Relaxed, Relaxed, |at_ns| (now_ns >= at_ns).then_some(now_ns + PAUSE_NS)).is_err()
 }
 
 /// Whether the log goes to a file or to syslog. Errors for standard error are then logged too: a daemon has no standard error.

@@ -25,7 +25,7 @@ fn shown_value(settings: &ConfigValues, key: ConfigKey) -> String {
     let plain = !value.is_empty() && value.iter().all(|byte| byte.is_ascii_graphic());
     match (key.row().secret && !value.is_empty(), plain) {
         (true, _) => "(hidden)".to_owned(),
-        (false, true) => String::from_utf8_lossy(&value).into_owned(),
+        (false, true) => String::from_utf8_lossy_owned(value),
         (false, false) => String::from_utf8_lossy(&quote(&value)).into_owned(),
     }
 }

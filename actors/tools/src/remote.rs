@@ -142,7 +142,7 @@ pub fn text_of(value: &Value) -> String {
 /// The strings in a reply of names and values.
 pub fn fields_of(value: &Value) -> BTreeMap<String, String> {
     let Value::Array(items) = value else { return BTreeMap::new() };
-    items.chunks_exact(2).map(|pair| (text_of(&pair[0]), text_of(&pair[1]))).collect()
+    items.as_chunks().0.iter().map(|[name, value]| (text_of(name), text_of(value))).collect()
 }
 
 /// Fails if `work` with the server at `place` takes longer than `limit`, as it does on a frozen node.

@@ -16,7 +16,7 @@ pub fn items_of(reply: &Value) -> &[Value] {
 pub fn entries(reply: &Value) -> Vec<(&Value, &Value)> {
     match reply {
         Value::Map(entries) => entries.iter().map(|(name, value)| (name, value)).collect(),
-        _ => items_of(reply).chunks_exact(2).map(|pair| (&pair[0], &pair[1])).collect(),
+        _ => items_of(reply).as_chunks().0.iter().map(|[name, value]| (name, value)).collect(),
     }
 }
 

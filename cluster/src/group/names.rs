@@ -85,7 +85,7 @@ impl NodeAddress {
     pub fn parse(text: &str) -> Option<Self> {
         let (client, group_port) = text.split_once('@').map_or((text, None), |(client, port)| (client, Some(port)));
         let (host, port) = client.rsplit_once(':')?;
-        let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+        let host = host.strip_circumfix('[', ']').unwrap_or(host);
         let port = port.parse().ok()?;
         let group_port = group_port.map_or(Self::usual_group_port(port), |port| port.parse().ok())?;
         (is_valid_name(host) && port != 0 && group_port != 0).then(|| Self { host: host.to_owned(), port, group_port })

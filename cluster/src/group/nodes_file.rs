@@ -67,7 +67,7 @@ fn parse_entry(id: NodeId, text: &str) -> Option<NodeEntry> {
 
 /// Reads `[5->-ID]` and `[5-<-ID]`.
 fn parse_open_slot(text: &str) -> Option<MapChange> {
-    let text = text.strip_prefix('[')?.strip_suffix(']')?;
+    let text = text.strip_circumfix('[', ']')?;
     if let Some((slot, to)) = text.split_once("->-") {
         return Some(MapChange::MarkMigrating { slot: parse_slot(slot)?, to: parse_id(to)? });
     }

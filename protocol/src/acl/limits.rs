@@ -68,7 +68,7 @@ impl RateMeter {
             let cost_ns = amount.saturating_mul(SECOND_NS).div_ceil(per_second);
             let _ = self
                 .paid_until_ns
-                .fetch_update(Relaxed, Relaxed, |until| Some(until.max(now_ns).saturating_add(cost_ns)));
+                .try_update(Relaxed, Relaxed, |until| Some(until.max(now_ns).saturating_add(cost_ns)));
         }
     }
 }
@@ -173,7 +173,7 @@ impl UserLimits {
         let taken = self
             .usage
             .connections
-            .fetch_update(Relaxed, Relaxed, |count| (most == 0 || count < most).then_some(count + 1));
+            .try_update(Relaxed, Relaxed, |count| (most == 0 || count < most).then_some(count + 1));
         taken.map(|_| UserSeat(self.usage.clone())).map_err(|_| self.refuse(UserLimit::Connections))
     }
 

@@ -310,13 +310,10 @@ fn parse_master(words: &[Vec<u8>]) -> Result<ConfigValue, ValueError> {
 }
 
 fn parse_save_points(words: &[Vec<u8>]) -> Result<ConfigValue, ValueError> {
-    let pairs = words.chunks_exact(2);
-    if !pairs.remainder().is_empty() {
-        return Err(INVALID_SAVE);
-    }
-    let points = pairs.map(|pair| {
-        let seconds = parse_i64(&pair[0]).filter(|&seconds| seconds >= 1)?;
-        let changes = parse_i64(&pair[1]).filter(|&changes| changes >= 0)?;
+    let (pairs, []) = words.as_chunks() else { return Err(INVALID_SAVE) };
+    let points = pairs.iter().map(|[seconds, changes]| {
+        let seconds = parse_i64(seconds).filter(|&seconds| seconds >= 1)?;
+        let changes = parse_i64(changes).filter(|&changes| changes >= 0)?;
         Some(SavePoint { seconds, changes })
     });
     points.collect::<Option<Vec<_>>>().map(ConfigValue::SavePoints).ok_or(INVALID_SAVE)
@@ -328,10 +325,9 @@ fn parse_output_limits(words: &[Vec<u8>], current: Option<&ConfigValue>) -> Resu
         Some(ConfigValue::OutputLimits(limits)) => *limits,
         _ => OutputLimits { normal: NONE, replica: NONE, pubsub: NONE },
     };
-    let groups = words.chunks_exact(4);
-    if !groups.remainder().is_empty() {
+    let (groups, []) = words.as_chunks::<4>() else {
         return Err(ValueError::Other("Wrong number of arguments in buffer limit configuration."));
-    }
+    };
     for group in groups {
         let limit = match group[0].to_ascii_lowercase().as_slice() {
             b"normal" => &mut limits.normal,

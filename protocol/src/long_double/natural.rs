@@ -46,7 +46,7 @@ impl Natural {
 
     /// How many bits it takes.
     pub(super) fn bits(&self) -> u32 {
-        let top = self.0.last().map_or(0, |digit| 32 - digit.leading_zeros());
+        let top = self.0.last().map_or(0, |digit| digit.bit_width());
         top + 32 * u32::try_from(self.0.len().saturating_sub(1)).unwrap_or(u32::MAX / 32)
     }
 

@@ -279,8 +279,8 @@ fn found(reply: &Value) -> Option<ModelKeys> {
     for value in list {
         state.list.push(number(value)?);
     }
-    for pair in pairs.chunks_exact(2) {
-        state.hash.insert(text(&pair[0])?, (number(&pair[1])?, None));
+    for [name, value] in pairs.as_chunks().0 {
+        state.hash.insert(text(name)?, (number(value)?, None));
     }
     for (name, at) in NAMES.iter().chain(&[COUNT, ALL]).zip(expiries) {
         if let Some(held) = state.hash.get_mut(*name) {
@@ -299,8 +299,8 @@ fn found(reply: &Value) -> Option<ModelKeys> {
     for member in set {
         state.set.insert(text(member)?);
     }
-    for pair in ranked.chunks_exact(2) {
-        state.ranked.insert(text(&pair[0])?, number(&pair[1])?);
+    for [member, score] in ranked.as_chunks().0 {
+        state.ranked.insert(text(member)?, number(score)?);
     }
     Some(state)
 }

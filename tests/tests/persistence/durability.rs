@@ -16,7 +16,7 @@ fn start_in_mode(mode: &str) -> (Server, TestClient) {
 /// Up to which position the log's file says that it was synced, and how long the log is: of the last seal.
 fn last_seal(server: &Server) -> (u64, u64) {
     let log = std::fs::read(server.folder().join("appendonlydir/appendonly.aof.1.incr.aof")).expect("the log is there");
-    let text = String::from_utf8_lossy(&log).into_owned();
+    let text = String::from_utf8_lossy_owned(log);
     let line = text.lines().rfind(|line| line.starts_with("#SUM:")).unwrap_or("#SUM:0:0:").to_owned();
     let mut fields = line[5..].split(':').map(|field| field.parse().unwrap_or(0));
     (fields.next().unwrap_or(0), fields.next().unwrap_or(0))

@@ -31,8 +31,7 @@ fn the_guide_runs_as_it_is_written() {
     let guide = std::fs::read_to_string(repository().join("docs/applications/plugins.md")).unwrap();
     let steps = steps(&guide);
     assert!(steps.len() > 15, "only {} commands were found", steps.len());
-    let options =
-        steps[0].0.strip_prefix("simurgh ").and_then(|rest| rest.strip_suffix(" &")).expect("it starts a server");
+    let options = steps[0].0.strip_circumfix("simurgh ", " &").expect("it starts a server");
     let server = start(&options.split(' ').collect::<Vec<_>>());
     std::os::unix::fs::symlink(repository().join("plugins"), server.folder().join("plugins")).unwrap();
     // A shell function sends `simurgh cli` to this test's server. `--no-raw` gives the output of a terminal.

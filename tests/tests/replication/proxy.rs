@@ -79,7 +79,7 @@ fn forward(
         }
         if cuts.load(SeqCst) > 0 {
             if count > budget {
-                let _ = cuts.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1));
+                let _ = cuts.try_update(SeqCst, SeqCst, |left| left.checked_sub(1));
                 return replica.write_all(&buffer[..budget]);
             }
             budget -= count;

@@ -206,7 +206,7 @@ impl NodeTls {
     /// Looks for changed files every `tls-auto-reload-interval` seconds, for as long as the node runs.
     pub async fn watch_files(&self, configuration: &Configuration) {
         let mut reported = None;
-        for second in 1_u64.. {
+        for second in 1..u64::MAX {
             time::sleep(Duration::from_secs(1)).await;
             if !second.is_multiple_of(configuration.current().settings.number(ConfigKey::TlsAutoReloadInterval)) {
                 continue;

@@ -16,7 +16,7 @@ pub(super) fn int(lua: &Lua, args: &MultiValue, index: usize, function: &str) ->
 }
 
 /// The first argument as a string.
-pub(super) fn first_text(lua: &Lua, args: &MultiValue, function: &str) -> mlua::Result<mlua::String> {
+pub(super) fn first_text(lua: &Lua, args: &MultiValue, function: &str) -> mlua::Result<mlua::LuaString> {
     let text = args.front().map_or(Ok(None), |value| lua.coerce_string(value.clone()))?;
     text.ok_or_else(|| bad_type(lua, 1, function, "string", args.front()))
 }

@@ -7,6 +7,7 @@
 use super::{COLLECTOR_STEP, EngineShared};
 use crate::MEMORY_MAX;
 use mlua::Lua;
+use mlua::state::{GcIncParams, GcMode};
 use std::cell::Cell;
 use std::ffi::c_int;
 
@@ -36,6 +37,11 @@ pub(super) const CODEC_BUFFER_BYTES: usize = 512;
 
 /// The text for a run that wants more.
 pub(super) const NO_MEMORY: &str = "not enough memory";
+
+/// The next cycle starts when memory has grown to `pause` percent. This also undoes a script's `setstepmul`.
+pub(super) fn set_collector_pause(lua: &Lua, pause: c_int) {
+    lua.gc_set_mode(GcMode::Incremental(GcIncParams::default().pause(pause).step_multiplier(COLLECTOR_STEP)));
+}
 
 /// A state's memory, now and between runs.
 pub(super) struct Budget {
@@ -84,7 +90,7 @@ impl Budget {
             return;
         }
         shared.has_set_collector.set(true);
-        lua.gc_inc(EAGER_PAUSE, COLLECTOR_STEP, 0);
+        set_collector_pause(lua, EAGER_PAUSE);
         let _ = lua.gc_collect();
         self.collect_at.set(lua.used_memory().saturating_add(self.run_max.get() / 8).max(self.collect_at.get()));
     }

@@ -25,7 +25,8 @@ use crate::current::CurrentHost;
 use crate::library::{Function as Registered, Library};
 use crate::{Callable, Host, MEMORY_MAX, Script, ScriptEngine, ScriptError, ScriptRun, Watchdog};
 use memory::Budget;
-use mlua::{ChunkMode, Error, Function, HookTriggers, Lua, LuaOptions, RegistryKey, StdLib, Table, Value, VmState};
+use mlua::chunk::ChunkMode;
+use mlua::{Error, Function, HookTriggers, Lua, LuaOptions, RegistryKey, StdLib, Table, Value, VmState};
 use native::CallTarget;
 use native::slice::Slices;
 use raise::RaisedError;
@@ -291,7 +292,7 @@ impl LuaEngine {
         native::call::tidy_up(&self.shared);
         if self.shared.has_set_collector.take() {
             self.lua.gc_restart();
-            self.lua.gc_inc(COLLECTOR_PAUSE, COLLECTOR_STEP, 0);
+            memory::set_collector_pause(&self.lua, COLLECTOR_PAUSE);
         }
         self.settle();
     }

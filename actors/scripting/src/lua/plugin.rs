@@ -67,7 +67,7 @@ impl TypeArguments<'_> {
         Ok(usize::try_from(self.integer(index)?).unwrap_or(usize::MAX))
     }
 
-    fn string(&self, index: usize) -> Result<mlua::BorrowedBytes<'_>, PluginError> {
+    fn string(&self, index: usize) -> Result<mlua::BorrowedBytes, PluginError> {
         match self.0.get(index) {
             Some(Value::String(text)) => Ok(text.as_bytes()),
             _ => Err(format!("ERR argument {} must be a string", index + 1).into()),

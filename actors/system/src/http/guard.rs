@@ -34,7 +34,7 @@ pub(super) fn check(node: &Node, request: &HttpRequest) -> Result<(), HttpRespon
 fn own_names(group: &GroupHandle, settings: &ConfigValues) -> Vec<String> {
     let mut names = settings.words(ConfigKey::HttpHosts);
     for key in [ConfigKey::ReplicaAnnounceIp, ConfigKey::ClusterAnnounceHostname] {
-        names.extend(settings.filled(key).map(|name| String::from_utf8_lossy(&name).into_owned()));
+        names.extend(settings.filled(key).map(String::from_utf8_lossy_owned));
     }
     names.extend(group.view().and_then(|view| Some(view.node(view.own_id)?.entry.address.host.clone())));
     names
@@ -43,7 +43,7 @@ fn own_names(group: &GroupHandle, settings: &ConfigValues) -> Vec<String> {
 /// A website can point its own name at this server (DNS rebinding), but the browser then sends that name.
 fn is_own_host(host: &str, allowed: &[String]) -> bool {
     let name = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
-    let address = name.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(name);
+    let address = name.strip_circumfix('[', ']').unwrap_or(name);
     // An absolute name ends with a dot.
     let relative = name.strip_suffix('.').unwrap_or(name);
     address.parse::<IpAddr>().is_ok()

@@ -87,7 +87,7 @@ pub(super) fn may_give_up_data(local: &LocalNode, cluster: GroupId) -> bool {
 
 pub(super) fn listed_node(local: &LocalNode, address: &NodeAddress) -> Option<NodeId> {
     let run = local.addresses.run_at(address)?;
-    let own = Some(local.id()).filter(|_| run == local.run.id());
+    let own = (run == local.run.id()).then(|| local.id());
     own.or_else(|| local.alive().find(|(_, peer)| peer.run == run).map(|(node, _)| node))
 }
 

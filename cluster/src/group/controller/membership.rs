@@ -163,7 +163,7 @@ impl Membership {
             return;
         }
         self.identity.former_cluster = Some(log.applied.map.id);
-        self.former = Some(log.applied.clone()).filter(|_| is_cluster);
+        self.former = is_cluster.then(|| log.applied.clone());
         self.raft = consensus::start(self.identity.id, log);
         self.former.take_if(|_| self.raft.is_some());
     }

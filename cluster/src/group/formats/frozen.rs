@@ -71,7 +71,7 @@ macro_rules! frozen {
                     $(working::$name::$variant $(($inner))? $({ $($field,)+ $($required: $value)? })? => {
                         Some(Self::$variant $((Frozen::freeze($inner)?))? $({ $($field: Frozen::freeze($field)?),+ })?)
                     })+
-                    $($($(working::$name::$variant { $required: _, .. } => None,)?)?)+
+                    $($($(working::$name::$variant { $required: _other, .. } => None,)?)?)+
                     $($(working::$name::$lacking { .. } => None,)+)?
                 }
             }

@@ -33,8 +33,8 @@ pub fn batch_of(reply: &Value) -> Option<(&[Value], i64)> {
 /// The value behind a name in a flat list of both.
 fn field(fields: &Value, name: &str) -> Option<String> {
     let Value::Array(fields) = fields else { return None };
-    let pair = fields.chunks_exact(2).find(|pair| text(&pair[0]) == name)?;
-    (pair[1] != Value::Null).then(|| text(&pair[1]))
+    let [_, value] = fields.as_chunks().0.iter().find(|[field, _]| text(field) == name)?;
+    (*value != Value::Null).then(|| text(value))
 }
 
 /// A string or a number in a JSON object whose strings have no punctuation.

@@ -50,8 +50,8 @@ pub(super) fn bit_search(request: &mut EstimatedRequest<'_, '_>) -> Option<usize
         return None;
     }
     let skipped = [if args.is(2, "0") { 0xff } else { 0 }; BYTES_PER_STEP];
-    let mut probed = searched.chunks_exact(BYTES_PER_STEP).take(PROBED_BYTES / BYTES_PER_STEP);
-    probed.all(|chunk| chunk == skipped).then_some(steps)
+    let mut probed = searched.as_chunks::<BYTES_PER_STEP>().0.iter().take(PROBED_BYTES / BYTES_PER_STEP);
+    probed.all(|chunk| *chunk == skipped).then_some(steps)
 }
 
 /// A string that outgrows its buffer may be copied as a whole.

@@ -78,7 +78,7 @@ impl<'a> Sketch<'a> {
     /// The estimate that was computed last, if no register has changed since.
     pub fn cached(&self) -> Option<u64> {
         let cache = self.0[CACHE].try_into().expect("it is eight bytes");
-        Some(u64::from_le_bytes(cache)).filter(|_| self.0[HEADER - 1] & STALE == 0)
+        (self.0[HEADER - 1] & STALE == 0).then_some(u64::from_le_bytes(cache))
     }
 
     /// Estimates anew.

@@ -41,7 +41,7 @@ impl StreamMark {
 
     /// Reads what [`StreamMark::write`] wrote.
     pub(super) fn parse(line: &[u8]) -> Option<(Self, bool)> {
-        let text = line.strip_prefix(PREFIX)?.strip_suffix(b"\r\n")?;
+        let text = line.strip_circumfix(PREFIX, b"\r\n")?;
         let mut fields = text.strip_suffix(SAME).unwrap_or(text).splitn(3, |&byte| byte == b':');
         let offset = parse_i64(fields.next()?)?.try_into().ok()?;
         let replicated = match fields.next() {

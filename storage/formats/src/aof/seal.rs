@@ -233,7 +233,7 @@ pub fn write_second(out: &mut Vec<u8>, second: u64) {
 
 /// The time that a line tells.
 pub fn second_of(line: &[u8]) -> Option<u64> {
-    take_number(line.strip_prefix(TIMESTAMP_PREFIX)?.strip_suffix(LINE_END)?)
+    take_number(line.strip_circumfix(TIMESTAMP_PREFIX, LINE_END)?)
 }
 
 /// Whether the front of a line, cut by the end of the file, can be the front of a timestamp.

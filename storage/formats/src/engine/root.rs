@@ -145,7 +145,7 @@ impl EngineMarker {
     /// Reads the file.
     #[must_use]
     pub fn parse(bytes: &[u8]) -> Option<Self> {
-        let words = std::str::from_utf8(bytes).ok()?.strip_prefix(MARKER)?.strip_suffix('\n')?;
+        let words = std::str::from_utf8(bytes).ok()?.strip_circumfix(MARKER, '\n')?;
         let (engine, token) = words.strip_prefix(' ')?.split_once(' ')?;
         Some(Self { engine: engine.to_owned(), token: u64::from_str_radix(token, 16).ok()? })
     }

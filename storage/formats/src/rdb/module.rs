@@ -97,7 +97,7 @@ impl ModuleData<'_> {
 
     /// Whether it has no pieces, or only counts of zero. Many modules write that into every file.
     pub fn is_empty(&self) -> bool {
-        self.pieces.chunks_exact(2).all(|piece| piece == [UNSIGNED as u8, 0])
+        self.pieces.as_chunks().0.iter().all(|piece| *piece == [UNSIGNED as u8, 0])
     }
 
     /// Gives the pieces to `read`. Returns `None` if that fails, or leaves some unread.

@@ -82,7 +82,7 @@ impl DueKeys {
     /// Returns `None` if no cold key of the space is due.
     #[must_use]
     pub fn begin(space: Arc<Space>, now_ms: i64) -> Option<Self> {
-        let from = space.due_from.fetch_update(Relaxed, Relaxed, |from| (from <= now_ms).then_some(i64::MAX)).ok()?;
+        let from = space.due_from.try_update(Relaxed, Relaxed, |from| (from <= now_ms).then_some(i64::MAX)).ok()?;
         Some(Self { rest: Some(keys::due_from(space.id, from)), space, done_until: from, read_until: from })
     }
 

@@ -52,7 +52,7 @@ impl Pipeline {
     pub fn input_rows_max(&self) -> Option<usize> {
         let first = self.steps.iter().find(|step| !matches!(step, Step::Apply(..)))?;
         // `LIMIT 0 0` asks for the number of all rows.
-        if let Step::Limit(window) = first { Some(window.end()).filter(|_| window.count > 0) } else { None }
+        if let Step::Limit(window) = first { (window.count > 0).then(|| window.end()) } else { None }
     }
 
     /// The number of steps before the first that depends on other rows.

@@ -123,7 +123,6 @@ impl Intset {
     }
 
     /// The members, ascending.
-    #[must_use]
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = i64> + ExactSizeIterator + Clone + '_ {
         self.0.as_slice()[HEADER..].chunks_exact(self.width()).map(read)
     }

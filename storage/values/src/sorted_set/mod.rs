@@ -226,7 +226,6 @@ impl SortedSet {
     }
 
     /// The members of these ranks with their scores, by rising score; from the highest with `rev()`. Ranks beyond the last are left out.
-    #[must_use]
     pub fn members(
         &self,
         ranks: Range<usize>,

@@ -312,7 +312,6 @@ impl ScoredDict {
     }
 
     /// The members of these ranks, by rising score, or by falling score with `rev()`. Ranks beyond the last are left out.
-    #[must_use]
     pub fn range(
         &self,
         ranks: Range<usize>,

@@ -155,7 +155,7 @@ impl TaggedBlock {
 
 /// How many bytes a length takes.
 pub(crate) fn length_width(length: usize) -> usize {
-    let bits = usize::BITS - length.leading_zeros();
+    let bits = length.bit_width();
     bits.div_ceil(7).max(1) as usize
 }
 

@@ -202,8 +202,8 @@ impl Reader<'_> {
         for attribute in items(field(&info, "attributes")) {
             self.note("attributes", &fields(attribute, "identifier attribute type"));
         }
-        for pair in items(&self.ask("FT.SYNDUMP #", b"")?).chunks_exact(2) {
-            self.note(&format!("synonyms of {}", shown(&pair[0])), &sorted(&pair[1], 1));
+        for [term, groups] in items(&self.ask("FT.SYNDUMP #", b"")?).as_chunks().0 {
+            self.note(&format!("synonyms of {}", shown(term)), &sorted(groups, 1));
         }
         Ok(())
     }
@@ -239,7 +239,7 @@ fn sorted(reply: &RespValue, row_length: usize) -> String {
 }
 
 fn field<'a>(map: &'a RespValue, name: &str) -> &'a RespValue {
-    items(map).chunks_exact(2).find(|pair| text(&pair[0]) == name).map_or(&RespValue::Nil, |pair| &pair[1])
+    items(map).as_chunks().0.iter().find(|[field, _]| text(field) == name).map_or(&RespValue::Nil, |[_, value]| value)
 }
 
 fn fields(map: &RespValue, names: &str) -> String {

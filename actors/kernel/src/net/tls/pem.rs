@@ -50,7 +50,7 @@ pub(super) fn blocks(file: &[u8]) -> Vec<PemBlock> {
             // `cat` joins two blocks in one line if the first file does not end with a line end.
             line = rest.trim_start_matches('\u{feff}');
         }
-        if let Some(label) = line.strip_prefix(BEGIN).and_then(|rest| rest.strip_suffix("-----")) {
+        if let Some(label) = line.strip_circumfix(BEGIN, "-----") {
             let (label, base64) = (label.to_owned(), Zeroizing::default());
             blocks.push(PemBlock { label, encryption: None, base64, line: index + 1, has_end: false });
         }

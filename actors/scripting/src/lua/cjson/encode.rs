@@ -10,7 +10,7 @@ use mlua::{Lua, Value};
 
 /// A value as JSON text.
 #[allow(unsafe_code)]
-pub(super) fn encode(lua: &Lua, value: &Value, settings: &JsonSettings) -> mlua::Result<mlua::String> {
+pub(super) fn encode(lua: &Lua, value: &Value, settings: &JsonSettings) -> mlua::Result<mlua::LuaString> {
     let mut writer = JsonWriter { settings, meter: OutputMeter::new(lua), out: Vec::with_capacity(CODEC_BUFFER_BYTES) };
     // SAFETY: the output is owned here. The writer's methods own nothing across a call of a table, and a refusal ends the walk.
     unsafe { values::read(lua, value, |value| writer.value(value, 0)) }?.map_err(|refusal| refusal.into_error(lua))?;

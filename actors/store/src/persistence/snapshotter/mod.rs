@@ -252,9 +252,12 @@ impl Quiet<'_> {
             for job in [SnapshotJob::Save, SnapshotJob::FullSync, SnapshotJob::Rewrite] {
                 self.snapshots.cancel_running(job);
             }
-            if let Some(all) = Some(shards.suspend().await).filter(|_| self.snapshots.status().is_at_rest()) {
+            let all = shards.suspend().await;
+            if self.snapshots.status().is_at_rest() {
                 return all;
             }
+            // The job needs the shards to end.
+            drop(all);
             changed.await;
         }
     }

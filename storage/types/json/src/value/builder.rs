@@ -261,7 +261,7 @@ fn pack_floats(tagged: &[u8]) -> (FloatForm, Vec<u8>) {
     let mut packed = Vec::with_capacity(tagged.len());
     let form = FloatForm::ALL.into_iter().find(|form| {
         packed.clear();
-        tagged.chunks_exact(FLOAT_BYTES).all(|float| {
+        tagged.as_chunks::<FLOAT_BYTES>().0.iter().all(|float| {
             let Some(bits) = form.encode(f64::from_le_bytes(front(&float[1..]))) else { return false };
             // A copy of a fixed length needs no call.
             packed.extend_from_slice(&bits.to_le_bytes());

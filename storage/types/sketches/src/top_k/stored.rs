@@ -40,7 +40,7 @@ pub(super) fn freeze(sketch: TopK) -> Box<dyn Frozen> {
 
 fn records(heap: &Heap, collisions: u32) -> Vec<u8> {
     let mut bytes = vec![0; heap.leaders().len() * RECORD_BYTES];
-    for (record, leader) in bytes.chunks_exact_mut(RECORD_BYTES).zip(heap.leaders()) {
+    for (record, leader) in bytes.as_chunks_mut::<RECORD_BYTES>().0.iter_mut().zip(heap.leaders()) {
         let length = leader.name.as_ref().map_or(0, |name| name.len() as u32);
         record[FINGERPRINT].copy_from_slice(&leader.fingerprint.to_le_bytes());
         record[NAME_LENGTH].copy_from_slice(&length.to_le_bytes());
@@ -63,7 +63,7 @@ fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>,
     require(settings.bucket_bytes(usize::MAX) == Ok(buckets.len()))?;
     let records = pieces.string()?.into_owned();
     require(records.len() as u64 == u64::from(settings.k) * RECORD_BYTES as u64)?;
-    let leaders = records.chunks_exact(RECORD_BYTES).map(|record| load_leader(record, &pieces.string()?));
+    let leaders = records.as_chunks::<RECORD_BYTES>().0.iter().map(|record| load_leader(record, &pieces.string()?));
     let heap = Heap::new(leaders.collect::<Result<_, _>>()?);
     Ok(Box::new(TopK { settings, buckets, heap, collisions: little_endian(&records[PADDING]) as u32 }))
 }
