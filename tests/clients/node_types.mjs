@@ -4,13 +4,11 @@ import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import path from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 
 const port = Number(process.argv[2])
 const require = createRequire(path.join(process.argv[3], 'index.js'))
 const { createClient, BasicClientSideCache } = require('redis')
 const Redis = require('ioredis')
-const load = name => import(pathToFileURL(require.resolve(name)))
 
 let passed = 0
 let failed = 0
@@ -166,7 +164,8 @@ await test('node-redis client-side caching', async () => {
 })
 
 await test('Express sessions of connect-redis', async () => {
-  const { RedisStore } = await load('connect-redis')
+  // The package exports nothing to `require`, so its file is named.
+  const { RedisStore } = require('./node_modules/connect-redis/dist/connect-redis.js')
   const client = await connect({})
   const store = new RedisStore({ client, prefix: 'session:' })
   const session = { cookie: { originalMaxAge: 100000, expires: new Date(Date.now() + 100000) }, user: 'a' }

@@ -15,7 +15,7 @@ use crate::scenario::Excess;
 pub async fn plant(group: Arc<SimGroup>, excess: Excess) {
     let world = &group.world;
     let mut client = world.client_in(DATABASE);
-    for round in 0.. {
+    for round in 0..i32::MAX {
         time::sleep(Duration::from_millis(if excess == Excess::Memory { 30 } else { 400 })).await;
         let node = world.primary();
         let other = &world.nodes[(node.index + 1) % group.data_nodes];

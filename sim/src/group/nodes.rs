@@ -166,8 +166,8 @@ impl SimGroup {
         let state = self.state();
         let mut primary = None;
         let mut members = Vec::new();
-        for node in 0..self.data_nodes {
-            let view = state.nodes[node].view.as_ref()?;
+        for (node, seen) in state.nodes[..self.data_nodes].iter().enumerate() {
+            let view = seen.view.as_ref()?;
             if self.world.options.groups > 1 && view.map.as_ref()?.owner_of(HashSlot::of_key(key)) != Some(view.id) {
                 continue;
             }

@@ -3,7 +3,8 @@ import { access, addresses, ca, modulesOf, password, report, serve, username } f
 
 const require = modulesOf('node')
 const { createClient, createCluster, createSentinel } = require('redis')
-const { RedisStore } = require('connect-redis')
+// The package exports nothing to `require`, so its file is named.
+const { RedisStore } = require('./node_modules/connect-redis/dist/connect-redis.js')
 const DAY = 86400000
 
 const secure = (pingInterval, socketTimeout) => ({ username, password, pingInterval, socket: { tls: true, ca, socketTimeout } })

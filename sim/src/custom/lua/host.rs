@@ -57,7 +57,7 @@ fn fraction(lua: &Lua, (): ()) -> mlua::Result<f64> {
     Ok(caller(lua).random.below(STEPS) as f64 / STEPS as f64)
 }
 
-fn print(lua: &Lua, text: mlua::String) -> mlua::Result<()> {
+fn print(lua: &Lua, text: mlua::LuaString) -> mlua::Result<()> {
     let caller = caller(lua);
     match &caller.world {
         Some(world) => world.trace.note(&caller.name, text.to_string_lossy()),

@@ -68,7 +68,7 @@ fn endless(place: &str, spent: &str) -> String {
 
 /// The line of the user's code that runs now; level 2 is its caller. After a tail call, the last known line stands in.
 pub fn place(lua: &Lua, level: usize) -> String {
-    let place_of = |frame: &mlua::Debug<'_>| {
+    let place_of = |frame: &mlua::debug::Debug<'_>| {
         Some(format!("{}:{}", frame.source().source?.strip_prefix('@')?, frame.current_line()?))
     };
     let found = (0..FRAMES_MAX).map_while(|depth| lua.inspect_stack(depth, place_of)).flatten().take(level).last();
