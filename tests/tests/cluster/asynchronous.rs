@@ -89,6 +89,31 @@ fn a_forced_failover_that_is_repeated_without_end_still_replaces_a_primary_that_
 }
 
 #[test]
+fn forced_failovers_of_two_replicas_in_turn_still_replace_a_primary_that_stalls() {
+    let [a, b, c, _d, _e] = cluster_with(5000, "--enable-debug-command yes");
+    let _sleeper = stall(&a, "DEBUG SLEEP 600\r\n");
+    wait_until("a new primary to serve", || {
+        [&b, &c].into_iter().any(|node| {
+            node.ask("CLUSTER FAILOVER FORCE");
+            std::thread::sleep(Duration::from_secs(1));
+            ask(&mut connect(&node.server), "GET k") == "1"
+        })
+    });
+}
+
+#[test]
+fn a_barred_replica_that_has_joined_a_forced_failover_serves_if_the_first_one_dies() {
+    let [a, mut b, c, _d, _e] = cluster_with(5000, "--enable-debug-command yes");
+    assert_eq!(c.ask("CONFIG SET cluster-replica-no-failover yes"), "OK");
+    let _sleeper = stall(&a, "DEBUG SLEEP 600\r\n");
+    for node in [&b, &c] {
+        assert_eq!(node.ask("CLUSTER FAILOVER FORCE"), "OK");
+    }
+    b.server.kill();
+    wait_until("the last replica to serve", || ask(&mut connect(&c.server), "INCR k") == "2");
+}
+
+#[test]
 fn a_forced_failover_during_a_long_full_sync_takes_the_role_after_it() {
     let [a, b, c, d, _e] = cluster(30_000);
     let mut client = connect(&a.server);

@@ -24,9 +24,10 @@ pub(super) enum ClaimStep {
 }
 
 impl Claim {
-    /// `None` unless an election is open that prefers this node.
+    /// `None` unless an election is open that prefers some node, and this one has data.
     pub fn of_open_election(local: &LocalNode) -> Option<Self> {
-        let election = local.membership.record()?.election.filter(|it| it.preferred == Some(local.id()))?;
+        let election = local.membership.record()?.election;
+        let election = election.filter(|it| it.preferred.is_some() && !local.settings.is_arbiter)?;
         Some(Self { group: local.membership.group()?, epoch: election.epoch, waiting_since_ms: None, asked_ms: None })
     }
 

@@ -72,11 +72,11 @@ impl Duties {
         }
     }
 
-    /// Tells the actor its assignment if that has changed.
-    pub fn assign(&mut self, local: &LocalNode, outbox: &mut Outbox) {
+    /// Tells the actor its assignment if that has changed. The node `has_claim` if a client has forced it to take the role.
+    pub fn assign(&mut self, local: &LocalNode, has_claim: bool, outbox: &mut Outbox) {
         if let Some(group) = local.membership.record() {
             let is_primary = group.reign.as_ref().is_none_or(|reign| reign.primary == local.id());
-            let is_chosen = group.election.is_some_and(|election| election.preferred == Some(local.id()));
+            let is_chosen = group.election.is_some_and(|election| has_claim || election.preferred == Some(local.id()));
             let would_take_over = group.election.is_some() && !is_primary;
             let is_unwanted = local.is_barred() || local.data.priority == 0;
             self.is_caretaker = is_unwanted && !is_chosen && (would_take_over || (is_primary && self.is_caretaker));

@@ -303,7 +303,7 @@ impl GroupController {
         }
         self.duties.leave_former_group(&self.local.membership, &mut self.outbox);
         self.routes.follow(&self.local, &mut self.outbox);
-        self.duties.assign(&self.local, &mut self.outbox);
+        self.duties.assign(&self.local, self.switchovers.has_claim(), &mut self.outbox);
     }
 
     /// Returns the actions, after the save that they rest on.

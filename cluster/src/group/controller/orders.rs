@@ -44,7 +44,7 @@ impl GroupController {
                     vec![MapChange::SetUsers { changes, seen }],
                 );
             }
-            Order::Change(changes) if self.repeats_own_election(&changes) => {
+            Order::Change(changes) if self.joins_open_election(&changes) => {
                 self.switchovers.claim_role(&self.local);
                 Ok(())
             }
@@ -63,8 +63,9 @@ impl GroupController {
         self.outbox.answer(ticket, outcome);
     }
 
-    /// Whether FORCE asks for the election that is open. A new one would begin the wait for the primary's last writes anew.
-    fn repeats_own_election(&self, changes: &[MapChange]) -> bool {
+    /// Whether FORCE finds a forced election open, of this node or another. A new one would begin the wait for the primary's last
+    /// writes anew.
+    fn joins_open_election(&self, changes: &[MapChange]) -> bool {
         changes == [MapChange::Elect { accepts_loss: false }]
             && self.local.has_majority()
             && Claim::of_open_election(&self.local).is_some()
@@ -111,7 +112,7 @@ impl GroupController {
                 return;
             }
             if is_forced_election {
-                self.switchovers.claim_role(&self.local);
+                self.switchovers.claim_role_if_preferred(&self.local);
             }
             self.advance_requests(false);
         }

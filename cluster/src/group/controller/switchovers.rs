@@ -59,6 +59,17 @@ impl Switchovers {
         }
     }
 
+    /// The same after an order that may have failed. The open election is then another node's.
+    pub fn claim_role_if_preferred(&mut self, local: &LocalNode) {
+        if preferred_node(local) == Some(local.id()) {
+            self.claim_role(local);
+        }
+    }
+
+    pub fn has_claim(&self) -> bool {
+        self.claim.is_some()
+    }
+
     pub fn advance(
         &mut self,
         local: &LocalNode,
@@ -80,7 +91,7 @@ impl Switchovers {
         for mut order in std::mem::take(&mut self.pending) {
             if let Some(outcome) = outcome_of_switchover(local, duties, &order) {
                 if order.is_forced && outcome.is_ok() {
-                    self.claim_role(local);
+                    self.claim_role_if_preferred(local);
                 }
                 outbox.answer(order.ticket, outcome);
                 continue;
@@ -100,13 +111,17 @@ impl Switchovers {
     }
 }
 
+/// The node that the open election prefers.
+fn preferred_node(local: &LocalNode) -> Option<NodeId> {
+    local.membership.record()?.election?.preferred
+}
+
 /// `None` while it goes on. The primary answers before the election, which closes its clients.
 fn outcome_of_switchover(local: &LocalNode, duties: &Duties, order: &OrderedSwitchover) -> Option<Result<(), String>> {
     let elected = local.membership.reign().ok().map(|reign| reign.primary).filter(|primary| *primary != order.primary);
-    let favoured = local.membership.record().and_then(|group| group.election?.preferred);
     let proposed = duties.ready_successor().filter(|_| local.has_majority());
     let patience_ms = SWITCHOVER_TIMEOUTS * local.settings.rules.timeout_ms;
-    match elected.or(favoured).or(proposed) {
+    match elected.or(preferred_node(local)).or(proposed) {
         Some(node) if node == order.successor || !order.is_named => Some(Ok(())),
         Some(_) => Some(Err("another change of the primary came first. Try again".to_owned())),
         None if local.now_ms - order.began_ms < patience_ms => None,
