@@ -72,12 +72,12 @@ impl ConnectOptions {
     pub fn required_server(&self, address: Option<&str>) -> Result<ServerUrl> {
         ensure!(address.is_some() || self.names_server(), "name a server: by ADDRESS, or by -h, -p or -u");
         ensure!(address.is_none() || !self.names_server(), "name the server once: by ADDRESS, or by -h, -p or -u");
-        address.map_or_else(|| self.server(), |address| self.server_at(address).context("cannot read the address"))
+        address.map_or_else(|| self.server(), |address| self.server_at(address, "the address"))
     }
 
     /// The server that the options name. `-h` and `-p` override those parts of `-u`.
     pub fn server(&self) -> Result<ServerUrl> {
-        let mut url = self.server_at(self.url.as_deref().unwrap_or("127.0.0.1")).context("cannot read the URL")?;
+        let mut url = self.server_at(self.url.as_deref().unwrap_or("127.0.0.1"), "the URL")?;
         if let Some(host) = &self.host {
             url.address.host = host.trim_matches(['[', ']']).to_owned();
         }
@@ -85,9 +85,10 @@ impl ConnectOptions {
         Ok(url)
     }
 
-    /// The server at `address`. The options fill in the user and the password that it lacks.
-    pub fn server_at(&self, address: &str) -> Result<ServerUrl> {
-        let mut url = ServerUrl::parse(address, self.tls.is_forced)?;
+    /// The server at `address`. The options fill in the user and the password that it lacks. An error calls it `subject`.
+    pub fn server_at(&self, address: &str, subject: &str) -> Result<ServerUrl> {
+        let mut url =
+            ServerUrl::parse(address, self.tls.is_forced).with_context(|| format!("cannot read {subject}"))?;
         if url.login.user.is_empty() {
             url.login.user = encoded(self.user.as_deref().unwrap_or_default());
         }

@@ -48,9 +48,9 @@ pub fn arguments() -> Vec<Arg> {
 /// Returns false if a switch would lose data or break clients.
 pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     let connect = ConnectOptions::from_matches(matches);
-    let server = |name| connect.server_at(text(matches, name).unwrap_or_default());
-    let source = server("SOURCE").context("cannot read the source's address")?;
-    let target = server("TARGET").context("cannot read the target's address")?;
+    let server = |name, subject| connect.server_at(text(matches, name).unwrap_or_default(), subject);
+    let source = server("SOURCE", "the source's address")?;
+    let target = server("TARGET", "the target's address")?;
     // Sentinels have passwords of their own, so only their address gives a login.
     let sentinel = text(matches, "switch-by").map(|text| ServerUrl::parse(text, connect.tls.is_forced));
     let sentinel = sentinel.transpose().context("cannot read the Sentinel's address")?;

@@ -78,13 +78,31 @@ fn an_import_keeps_an_alias_with_the_name_of_its_index_unless_it_replaces() {
     let (address, mut client) = (target.address.to_string(), connect(&target));
     ask_ok(&mut client, "FT.CREATE own SCHEMA price NUMERIC");
     ask_ok(&mut client, "FT.ALIASADD books own");
-    assert_has(&tool(&["import", &file, &address]), "has the alias books, and keeps it");
+    ask_ok(&mut client, "ACL SETUSER default -ft.info");
+    assert_has(&failing_tool(&["import", &file, &address]), "refused FT.INFO books");
+    ask_ok(&mut client, "ACL SETUSER default +ft.info");
+    let report = tool(&["import", &file, &address]);
+    assert_has(&report, "has the alias books, and keeps it");
+    assert_has(&report, "The alias shelf is left out with its index");
     assert_has(&ask(&mut client, "FT.INFO books"), "price");
     tool(&["import", &file, &address, "--replace"]);
     assert_defined(|request| ask(&mut client, request));
     ask_ok(&mut client, "FT.DROPINDEX books KEEPDOCS");
     assert!(!ask(&mut client, "FT.INFO books").contains("price"), "the alias is gone");
     assert_has(&ask(&mut client, "FT.INFO own"), "price");
+}
+
+#[test]
+fn an_import_keeps_an_index_with_the_name_of_its_alias_unless_it_replaces() {
+    let ((_source, file), target) = (saved_source(), start(&[]));
+    let (address, mut client) = (target.address.to_string(), connect(&target));
+    ask_ok(&mut client, "FT.CREATE shelf PREFIX 1 own: SCHEMA price NUMERIC");
+    ask_ok(&mut client, "HSET own:1 price 5");
+    assert_has(&tool(&["import", &file, &address]), "has the index shelf, and keeps it instead of the alias");
+    assert_has(&ask(&mut client, "FT.INFO shelf"), "price");
+    tool(&["import", &file, &address, "--replace"]);
+    assert_defined(|request| ask(&mut client, request));
+    assert_eq!(ask(&mut client, "HGET own:1 price"), "5");
 }
 
 #[test]

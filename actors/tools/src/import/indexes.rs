@@ -34,14 +34,13 @@ pub async fn plan(
     }
     let aliases = match primaries.first_mut() {
         Some(primary) if !existing.is_empty() => {
-            names_taken_by_aliases(&definitions, &existing, &mut primary.server).await?
+            let taken = names_taken_by_aliases(&definitions, &existing, &mut primary.server).await;
+            taken.map_err(|error| anyhow!("{error:#}. {WAY_OUT}"))?
         }
         _ => BTreeSet::new(),
     };
     let replaces = rules.replaces || matches!(rules.purpose, Purpose::Restore);
-    if !replaces {
-        definitions.leave_out(&aliases);
-    }
+    let orphans = if replaces { Vec::new() } else { definitions.leave_out(&aliases) };
     let mut plan = match rules.purpose {
         Purpose::Restore => definitions.plan(&existing, replaces),
         Purpose::Import | Purpose::Refill(_) => definitions.plan_beside_keys(&existing, replaces, verdict),
@@ -54,6 +53,9 @@ pub async fn plan(
             plan.notes
                 .push(format!("The target has the alias {name}, and keeps it instead of the index of that name."));
         }
+    }
+    for alias in orphans {
+        plan.notes.push(format!("The alias {} is left out with its index.", alias.escape_ascii()));
     }
     Ok(plan)
 }

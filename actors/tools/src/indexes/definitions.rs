@@ -126,11 +126,11 @@ impl Definitions {
         names
     }
 
-    /// Removes these indexes with their aliases.
-    pub fn leave_out(&mut self, names: &BTreeSet<Vec<u8>>) {
+    /// Removes these indexes with their aliases, and returns those.
+    pub fn leave_out(&mut self, names: &BTreeSet<Vec<u8>>) -> Vec<Vec<u8>> {
         self.indexes.retain(|name, _| !names.contains(name));
-        self.aliases.retain(|_, name| !names.contains(name));
         self.temporary.retain(|name| !names.contains(name));
+        self.aliases.extract_if(.., |_, name| names.contains(name)).map(|(alias, _)| alias).collect()
     }
 
     /// For a target that may have keys of its own, and the indexes `existing`. Those stay, unless it `replaces` them.
@@ -145,7 +145,20 @@ impl Definitions {
             let loss = format!("the index {name} is left out: it is TEMPORARY, so its end would delete keys");
             verdict.add(LossKind::Index, &loss);
         }
-        self.plan(existing, replaces)
+        // An index of the target would hide an alias of its name.
+        let is_hidden = |alias: &&Vec<u8>| existing.contains(*alias) && !self.indexes.contains_key(*alias);
+        let hidden: Vec<Vec<u8>> = self.aliases.keys().filter(is_hidden).cloned().collect();
+        self.aliases.retain(|alias, _| replaces || !hidden.contains(alias));
+        let mut plan = self.plan(existing, replaces);
+        for alias in hidden {
+            if replaces {
+                plan.removals.push(drop_command(&alias));
+            } else {
+                let name = alias.escape_ascii();
+                plan.notes.push(format!("The target has the index {name}, and keeps it instead of the alias."));
+            }
+        }
+        plan
     }
 
     /// For a target with the indexes `existing`. If it `replaces` them, it also takes over their aliases.

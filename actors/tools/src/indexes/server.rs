@@ -42,7 +42,12 @@ pub async fn index_names(server: &mut RemoteServer) -> Result<Option<BTreeSet<Ve
 
 /// No command lists the aliases, but each stands for its index in FT.INFO.
 pub async fn is_index_or_alias(server: &mut RemoteServer, name: &[u8]) -> Result<bool> {
-    Ok(!matches!(server.exchange(&[b"FT.INFO", name]).await?, Value::Error(_)))
+    let Value::Error(reply) = server.exchange(&[b"FT.INFO", name]).await? else { return Ok(true) };
+    // Versions of Redis differ in the text.
+    let text = String::from_utf8_lossy(&reply).to_lowercase();
+    let is_unknown = ["unknown index", "no such index", "index not found"].iter().any(|words| text.contains(words));
+    ensure!(is_unknown, "{} refused FT.INFO {}: {}", server.url.address, name.escape_ascii(), reply.escape_ascii());
+    Ok(false)
 }
 
 /// Fails if the server has no search, or the user may not create an index. Changes nothing, because the definition is malformed.
