@@ -2,7 +2,6 @@
 
 import os
 import shlex
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -23,21 +22,6 @@ for word; do
   case $word in --target=* | -liconv | -Wl,-exported_symbols_list | -Wl,*/list) ;; *) set -- "$@" "$word" ;; esac
 done
 exec {zig} cc -target aarch64-macos -fno-sanitize=undefined -idirafter {headers} "$@"
-"""
-
-# For machines on which rustup cannot download: the newest Rust of conda-forge, which is older than the project's.
-STAND_IN = "1.96.0"
-# What our code uses of the standard library and is still unstable there. The compiler's error names a missing feature.
-NEWER_FEATURES = ["string_from_utf8_lossy_owned", "strip_circumfix", "uint_bit_width"]
-STAND_IN_CARGO = """#!/bin/sh
-case $1 in build | clippy | test) task=$1; shift; set -- "$task" --ignore-rust-version "$@" ;; esac
-exec {cargo} "$@"
-"""
-STAND_IN_WRAPPER = """#!/bin/sh
-case $CARGO_PKG_NAME in
-  simurgh*) RUSTC_BOOTSTRAP=1 exec "$@" '-Zcrate-attr=feature({features})' -Aunused-features ;;
-esac
-exec "$@"
 """
 
 Environment = dict[str, str]
@@ -73,54 +57,12 @@ def install_conda(package: str) -> Path:
     return folder
 
 
-def has_standard_library(target: str) -> bool:
-    if Path(output("rustc", "--print", "target-libdir", "--target", target)).exists():
-        return True
-    add = ["rustup", "target", "add", target]
-    return bool(shutil.which("rustup")) and subprocess.run(add, cwd=REPOSITORY, check=False).returncode == 0
-
-
-def install_stand_in() -> Environment:
-    """Returns the variables that make `cargo` run the stand-in compiler."""
-    programs = install_conda(f"rust={STAND_IN}") / "bin"
-    cargo = write_script(FOLDER / "stand-in/cargo", STAND_IN_CARGO.format(cargo=shlex.quote(str(programs / "cargo"))))
-    wrapper = write_script(FOLDER / "stand-in/wrapper", STAND_IN_WRAPPER.format(features=",".join(NEWER_FEATURES)))
-    return {"PATH": f"{cargo.parent}:{programs}:{os.environ['PATH']}", "RUSTC_WRAPPER": str(wrapper)}
-
-
-def compile_standard_library(target: str, sysroot: Path, compiler: Environment) -> None:
-    """conda-forge has the sources of the library, but few builds."""
-    sources, built = FOLDER / "std-sources", FOLDER / "std-build"
-    shutil.rmtree(sources, ignore_errors=True)
-    shutil.copytree(install_conda(f"rust-src={STAND_IN}") / "lib/rustlib/src/rust/library", sources)
-    # Nothing links the shared library.
-    manifest = sources / "std/Cargo.toml"
-    manifest.write_text(manifest.read_text().replace('["dylib", "rlib"]', '["rlib"]'))
-    # The library uses unstable features. The flag keeps its own dependencies from being taken for ours.
-    unstable = os.environ | compiler | {"RUSTC_BOOTSTRAP": "1", "RUSTFLAGS": "-Zforce-unstable-if-unmarked"}
-    build = ["cargo", "build", "--release", "--locked", "--features", "backtrace,panic-unwind", "--target", target]
-    run(*build, "--manifest-path", sources / "sysroot/Cargo.toml", "--target-dir", built, environment=unstable)
-    libraries = sysroot / "lib/rustlib" / target / "lib"
-    libraries.mkdir(parents=True, exist_ok=True)
-    for pattern in "*.rlib", "*.rmeta":
-        for library in (built / target / "release/deps").glob(pattern):
-            shutil.copy(library, libraries)
-    (sysroot / "installed").touch()
-    shutil.rmtree(built)
-
-
 def cargo_environment(target: str, settings: Environment) -> Environment:
     """`settings` are cargo's for this target, such as LINKER."""
-    environment = os.environ | {"CARGO_TARGET_DIR": str(FOLDER), "CARGO_INCREMENTAL": "0"}
-    sysroot = FOLDER / f"sysroot-{STAND_IN}-{target}"
-    if (sysroot / "installed").exists() or not has_standard_library(target):
-        print(f"rustup has no standard library for {target}, so Rust {STAND_IN} compiles for it", flush=True)
-        compiler = install_stand_in()
-        if not (sysroot / "installed").exists():
-            compile_standard_library(target, sysroot, compiler)
-        environment |= compiler
-        settings = settings | {"RUSTFLAGS": f"--sysroot={sysroot}"}
+    if not Path(output("rustc", "--print", "target-libdir", "--target", target)).exists():
+        run("rustup", "target", "add", target)
     prefix = f"CARGO_TARGET_{target.upper().replace('-', '_')}_"
+    environment = os.environ | {"CARGO_TARGET_DIR": str(FOLDER), "CARGO_INCREMENTAL": "0"}
     return environment | {prefix + name: value for name, value in settings.items()}
 
 
