@@ -106,9 +106,9 @@ fn a_barred_replica_that_has_joined_a_forced_failover_serves_if_the_first_one_di
     let [a, mut b, c, _d, _e] = cluster_with(5000, "--enable-debug-command yes");
     assert_eq!(c.ask("CONFIG SET cluster-replica-no-failover yes"), "OK");
     let _sleeper = stall(&a, "DEBUG SLEEP 600\r\n");
-    for node in [&b, &c] {
-        assert_eq!(node.ask("CLUSTER FAILOVER FORCE"), "OK");
-    }
+    assert_eq!(b.ask("CLUSTER FAILOVER FORCE"), "OK");
+    wait_until("the other replica to know of the election", || c.server.log().contains("The group elects a primary"));
+    assert_eq!(c.ask("CLUSTER FAILOVER FORCE"), "OK");
     b.server.kill();
     wait_until("the last replica to serve", || ask(&mut connect(&c.server), "INCR k") == "2");
 }
