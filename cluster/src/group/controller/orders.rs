@@ -17,6 +17,10 @@ impl GroupController {
                 Ok(()) => return,
                 Err(refusal) => Err(refusal),
             },
+            // The connection has not seen yet that no primary is left to hand over.
+            Order::TakeOver(Some(election)) if self.local.membership.reign().is_err() => {
+                return self.take_order(ticket, Order::Change(vec![election]));
+            }
             Order::TakeOver(election) => match self.order_takeover(ticket, election) {
                 Ok(()) => return,
                 Err(refusal) => Err(refusal),

@@ -187,3 +187,16 @@ fn groups_and_primaries_are_spread_over_hosts() {
         assert_eq!(hosts(&map.groups.values().filter_map(GroupRecord::shown_primary).collect()), 3, "{list}");
     }
 }
+
+/// A connection chooses the kind of order from a view, which lags behind the controller.
+#[test]
+fn a_forced_order_for_a_primary_that_has_just_lost_its_reign_joins_the_election() {
+    let mut cluster = with_two_replicas(true);
+    let force = MapChange::Elect { accepts_loss: false };
+    [0, 7].into_iter().for_each(|node| cluster.kill(node));
+    assert_eq!(cluster.order(1, Order::Change(vec![force.clone()])), Ok(()));
+    let before = cluster.view(1);
+    assert!(before.is_electing);
+    assert_eq!(cluster.order(1, Order::TakeOver(Some(force))), Ok(()));
+    assert_eq!(cluster.view(1).epoch, before.epoch);
+}
