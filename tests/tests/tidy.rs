@@ -1,7 +1,7 @@
-//! The house rules that a machine can keep: floors, purity, names, headers, and how long files and functions are.
+//! The house rules that a machine can keep: floors, purity, names, headers, and how long functions are.
 //!
-//! Each rule is one test, and its message says what to do. The limits only tighten; a table that has to be long is
-//! listed in [`LONG_TABLES`] with its reason.
+//! Each rule is one test, and its message says what to do. A file is split by job, which only a reader can judge, so
+//! its length has no limit.
 
 use proc_macro2::{TokenStream, TokenTree};
 use quote::ToTokens;
@@ -115,13 +115,7 @@ const WORLD: &[&str] = &["fs", "time", "net", "thread", "process", "env"];
 /// Names that say nothing: a file has one subject and is named for it.
 const EMPTY_NAMES: &[&str] = &["utils", "util", "common", "helpers", "helper", "misc", "v2", "new", "stuff"];
 
-/// The longest file, in lines.
-const FILE_LINES_MAX: usize = 500;
-
-/// Files that are tables and may be longer, with the reason.
-const LONG_TABLES: &[(&str, &str)] = &[("protocol/src/config/table.rs", "one row for each configuration key")];
-
-/// The functions of admired Rust (STYLE): median, ninth decile, and the share that may be longer than [`LONG_FUNCTION`].
+/// The lines of a function: the median, the ninth decile, and the share that may be longer than [`LONG_FUNCTION`].
 const FUNCTION_LINES_MEDIAN_MAX: usize = 8;
 const FUNCTION_LINES_P90_MAX: usize = 30;
 const LONG_FUNCTION: usize = 70;
@@ -374,24 +368,6 @@ fn every_file_says_what_it_is() {
         .map(|(name, _)| name)
         .collect();
     complain("a file opens with `//!` and what it is", &complaints);
-}
-
-#[test]
-fn files_stay_short() {
-    let complaints: Vec<String> = sources()
-        .into_iter()
-        .map(|(name, text)| (text.lines().count(), name))
-        .filter(|(lines, name)| *lines > FILE_LINES_MAX && !LONG_TABLES.iter().any(|(table, _)| table == name))
-        .map(|(lines, name)| format!("{name}: {lines} lines"))
-        .collect();
-    complain(&format!("a file of more than {FILE_LINES_MAX} lines has more than one subject"), &complaints);
-}
-
-#[test]
-fn long_tables_are_still_there() {
-    for (table, reason) in LONG_TABLES {
-        assert!(repository().join(table).exists(), "{table} ({reason}) is gone: take it off the list");
-    }
 }
 
 #[test]
