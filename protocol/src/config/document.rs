@@ -8,22 +8,22 @@ const HEAD: &str = "\
 
 <!-- Made from protocol/src/config/table.rs by `UPDATE_DOCS=1 cargo test -p simurgh-protocol document`. -->
 
-A value comes from, the later ones winning:
+A value can come from five places. A later place overrides an earlier one:
 
 1. the default below;
 2. the redis.conf named first on the command line, with the files that it includes, and lines from standard input
    when the last argument is `-`;
 3. a variable of the environment: `SIMURGH_` and the name in capitals with underscores, as `SIMURGH_MAXMEMORY_POLICY`;
 4. an option: `--maxmemory-policy allkeys-lru`, or `--maxmemory-policy=allkeys-lru`;
-5. `CONFIG SET`, which `CONFIG REWRITE` makes last.
+5. `CONFIG SET`, whose changes survive a restart only after `CONFIG REWRITE`.
 
 `simurgh --print-config` shows every value and where it came from. `simurgh check-config redis.conf` lists what would
 stop the start (exit code 1) and what has no effect. Sizes take units: `1k` is 1000 bytes and `1kb` is 1024. An unknown
 directive stops the start. Defaults are those of Redis 8.2, except that `appendonly` and `aof-timestamp-enabled` are `yes`.
 Files may have any line ends and a byte order mark. With the mark, they may be UTF-16. A zero byte is refused.
 
-A variable that names no setting, such as `SIMURGH_VERSION`, gets a warning. It stops the start if its name is close to a
-directive's, or if it looks like a password and the server has none. `SIMURGH_DEFAULT_PROTECTED_MODE` changes only the
+A variable that names no setting, such as `SIMURGH_VERSION`, gets a warning. Such a variable stops the start if its name is close
+to a directive's, or if it looks like a password and the server has none. `SIMURGH_DEFAULT_PROTECTED_MODE` changes only the
 default of `protected-mode`, so a file overrides it. An empty variable does not remove a secret or `aclfile`.
 
 A relative `dir` starts from the working folder. Without a `dir`, data that Simurgh 0.1.0 left in `./data` is used; if `./`
@@ -34,15 +34,15 @@ A name marked with \u{2020} is set at the start only; one marked with \u{2021} c
 ";
 
 const OTHER_LINES: &str = r#"
-These lines are no keys, so `CONFIG GET` does not show them. Each may also be an option, as `--include FILE`.
+The following lines are not settings, so `CONFIG GET` does not show them. Each may also be an option, as `--include FILE`.
 
 | line | |
 | --- | --- |
 | `include FILE` | Reads other files in its place; the last part of the path may have wildcards. A relative path is looked for in the `dir` set so far, then in the working folder. |
 | `rename-command NAME NEW` | Clients and scripts reach the command as `NEW` only; `""` disables it. The append-only file is written with original names, and loads with either. |
-| `user NAME RULE...` | Declares a user with the [rules of `ACL SETUSER`](security.md#users). `user default` must agree with `requirepass`. Not together with `aclfile`. |
+| `user NAME RULE...` | Declares a user with the [rules of `ACL SETUSER`](security.md#users). `user default` must agree with `requirepass`. These lines cannot be used together with `aclfile`. |
 | `loadmodule PATH [ARGUMENT...]` | The modules for sketches, JSON, search and time series of Redis 8, Redis Stack and Valkey's bundle are built in. Each argument sets its directive, as `RETENTION_POLICY` sets `ts-retention-policy`, unless that directive is given too. An argument that only tunes the module is skipped, and any other stops the start. `rediscompat.so`, `redisgears.so` and `libvalkey_ldap.so` are skipped with a warning: their features are missing. Other modules are refused. |
-| `search-workers`, `search-fork-gc-*`, `ts-num-threads`, ... | Settings that tune the threads, tables or garbage collector of those modules are skipped with a warning. So are the remaining settings of `redis-full.conf`, such as `search-min-stem-len`, at Redis's defaults. Other `search-*` and `ts-*` names that this page lacks are refused. |
+| `search-workers`, `search-fork-gc-*`, `ts-num-threads`, ... | Settings that tune the threads, tables or garbage collector of those modules are skipped with a warning. The remaining settings of `redis-full.conf`, such as `search-min-stem-len`, are skipped too if they have Redis's defaults. Other `search-*` and `ts-*` names that this page lacks are refused. |
 "#;
 
 /// The whole page.
@@ -60,7 +60,7 @@ fn document() -> String {
     }
     page.push_str(OTHER_LINES);
     page.push_str(
-        "\n## What is refused\n\nThe start is refused if the value in force at the end is not the default.\n\n\
+        "\n## What is refused\n\nThe start is refused if one of these directives has another value than its default, once all places have been read.\n\n\
          | directive | default | why |\n| --- | --- | --- |\n",
     );
     for row in TABLE {

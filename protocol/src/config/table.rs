@@ -113,7 +113,8 @@ rows! {
 
     /// The TCP port; 0 listens on none.
     Port => integer("port", "6379", PORT).effect(ConfigEffect::Listen);
-    /// The addresses to listen on: `*` and `::*` mean all, and one after `-` may be missing on this machine.
+    /// The addresses to listen on. `*` and `::*` mean all addresses. An address that begins with `-` is skipped if this
+    /// machine lacks it.
     Bind => special("bind", "* -::*", ConfigKind::Words(16)).effect(ConfigEffect::Listen);
     /// Refuse connections from other machines while there is no password.
     ProtectedMode => switch("protected-mode", "yes");
@@ -170,8 +171,8 @@ rows! {
     /// For how many microseconds after a command a thread looks for the next one before it sleeps; 0 sleeps at once. This lowers
     /// latency where the threads have processors to themselves, and costs CPU time.
     BusyPollUs => integer("busy-poll-us", "0", Bounds::new(0, 1_000_000));
-    /// Write the append-only file through io_uring where the kernel allows it. Plain system calls were faster on every disk
-    /// measured so far: the kernel hands a ring's sync to a worker thread.
+    /// Write the append-only file through io_uring where the kernel allows it. Plain system calls are usually faster,
+    /// because the kernel hands a ring's sync to a worker thread.
     LogIoUring => switch("log-io-uring", "no").own_start_only();
     /// From how many threads on Valkey sends a value from where it lies.
     MinIoThreadsAvoidCopyReply => integer("min-io-threads-avoid-copy-reply", "7", COUNT).hidden().no_meaning(COPIES);
@@ -231,7 +232,8 @@ rows! {
     OomScoreAdjValues => special("oom-score-adj-values", "0 200 800", ConfigKind::OomScores).no_meaning("the score is left to the service manager");
     /// Switch transparent huge pages off.
     DisableThp => switch("disable-thp", "yes").start_only().no_meaning("nothing forks, so huge pages cause no copying");
-    /// Pins each thread that serves clients to one of these processors, such as `0-7:2,9`. `threads 0` then means one for each.
+    /// Pins each thread that serves clients to one of these processors, such as `0-7:2,9`. `threads 0` then means one
+    /// thread for each listed processor.
     ServerCpulist => text("server-cpulist", "").aliases(&["server_cpulist"]).start_only();
     /// The cores of background threads.
     BioCpulist => text("bio-cpulist", "").aliases(&["bio_cpulist"]).start_only().no_meaning(USE_TASKSET);
@@ -239,7 +241,7 @@ rows! {
     AofRewriteCpulist => text("aof-rewrite-cpulist", "").aliases(&["aof_rewrite_cpulist"]).start_only().no_meaning(NO_FORK);
     /// The cores of the process that writes snapshots.
     BgsaveCpulist => text("bgsave-cpulist", "").aliases(&["bgsave_cpulist"]).start_only().no_meaning(NO_FORK);
-    /// How often a second periodic work runs; brought into the range 1 to 500.
+    /// How many times a second periodic work runs. A value outside 1 to 500 counts as the nearer end of that range.
     Hz => integer("hz", "10", COUNT.clamped(1, 500));
     /// Run periodic work more often when there are many clients.
     DynamicHz => switch("dynamic-hz", "yes").no_meaning("periodic work does not grow with the number of clients");
@@ -302,16 +304,19 @@ rows! {
     /// Where the data is kept. With an engine it may exceed memory, and `maxmemory` bounds only the cache. `rocksdb` and `lmdb` need
     /// a build with that feature.
     StorageEngine => choice("storage-engine", "none", STORAGE_ENGINES).own_start_only();
-    /// How large the keys and values in a storage engine may be; 0 means no limit. `maxmemory-policy` says what happens beyond.
+    /// How large the keys and values in a storage engine may be; 0 means no limit. At the limit, `maxmemory-policy`
+    /// decides whether keys are evicted or writes are refused.
     EngineMaxSize => memory("engine-max-size", "0", SIZE);
-    /// The storage engine's own cache of blocks, which is part of `maxmemory`; 0 means a sixteenth of that, or 32 MiB without it.
+    /// The size of the storage engine's own cache of blocks, which is part of `maxmemory`. 0 means a sixteenth of
+    /// `maxmemory`, or 32 MiB if `maxmemory` is not set.
     EngineCacheSize => memory("engine-cache-size", "0", SIZE).own_start_only();
-    /// Writes that add data are refused while the engine's disk has less room than this, so that deleting still works. 0 means
-    /// half of the engine's files up to 64 MiB, or an eighth up to 4 GiB if that is more, plus room for two checkpoints,
-    /// which is at most an eighth of a small disk.
+    /// Writes that add data are refused while the engine's disk has less room than this, so that deleting still works.
+    /// With 0 the server adds up two parts. The first is half of the engine's files up to 64 MiB, or an eighth of them
+    /// up to 4 GiB, whichever is more. The second is room for two checkpoints, but at most an eighth of a small disk.
     EngineDiskReserve => memory("engine-disk-reserve", "0", SIZE);
-    /// The seconds for which `simurgh restore` can undo a flush, unless a checkpoint is needed earlier. Up to 64 MiB of files stay
-    /// for at least five minutes, unless this is 0.
+    /// For how many seconds a flush delays the next checkpoint, so that `simurgh restore` can undo the flush. A
+    /// checkpoint that is needed ends the delay early. While the engine's files take at most 64 MiB, any value but 0
+    /// counts as at least five minutes.
     EngineFlushGrace => integer("engine-flush-grace", "10", COUNT);
     /// The most files that the storage engine keeps open.
     EngineOpenFiles => integer("engine-open-files", "256", Bounds::new(16, 1_000_000)).own_start_only();
@@ -319,9 +324,9 @@ rows! {
     EngineMapSize => memory("engine-map-size", "1024gb", SIZE).own_start_only();
     /// For tests: make a checkpoint and drop every key from memory before each command.
     EngineDropKeys => switch("engine-drop-keys", "no");
-    /// How fast access counters grow: larger is slower.
+    /// How fast access counters grow. A larger value makes them grow more slowly.
     LfuLogFactor => integer("lfu-log-factor", "10", COUNT);
-    /// After how many minutes an access counter loses one.
+    /// After how many minutes without a use a key's access counter falls by one.
     LfuDecayTime => integer("lfu-decay-time", "1", COUNT);
     /// How much work goes into finding expired keys, from 1 to 10.
     ActiveExpireEffort => integer("active-expire-effort", "1", Bounds::new(1, 10));
@@ -351,7 +356,7 @@ rows! {
     ActiveDefragThresholdUpper => integer("active-defrag-threshold-upper", "100", Bounds::new(0, 1000));
     /// The least share of one processor for defragmentation, in percent.
     ActiveDefragCycleMin => integer("active-defrag-cycle-min", "1", Bounds::new(1, 99));
-    /// The largest such share.
+    /// The largest share of one processor for defragmentation, in percent.
     ActiveDefragCycleMax => integer("active-defrag-cycle-max", "25", Bounds::new(1, 99));
     /// For how many microseconds defragmentation holds a shard at once.
     ActiveDefragCycleUs => integer("active-defrag-cycle-us", "500", Bounds::new(0, 100_000));
@@ -379,9 +384,8 @@ rows! {
     AofRewriteIncrementalFsync => switch("aof-rewrite-incremental-fsync", "yes");
     /// By how many percent the append-only file grows before it is rewritten.
     AutoAofRewritePercentage => integer("auto-aof-rewrite-percentage", "100", COUNT);
-    /// The least size at which the append-only file is rewritten while the disk has room.
-    /// While this and the percentage have their defaults, a rewrite that
-    /// would save little waits for up to a minute.
+    /// The least size at which the append-only file is rewritten while the disk has room. While this directive and
+    /// `auto-aof-rewrite-percentage` have their defaults, a rewrite that would save little waits for up to a minute.
     AutoAofRewriteMinSize => memory("auto-aof-rewrite-min-size", "64mb", LONG);
     /// Do not sync while a child writes.
     NoAppendfsyncOnRewrite => switch("no-appendfsync-on-rewrite", "no").no_meaning(NO_FORK);
@@ -393,22 +397,25 @@ rows! {
     RdbCompression => switch("rdbcompression", "yes");
     /// Put a checksum into snapshots.
     RdbChecksum => switch("rdbchecksum", "yes").start_only();
-    /// Wait so many microseconds for each key that a snapshot writes, or, below 0, one for so many keys: for tests.
+    /// For tests: wait this many microseconds for each key that a snapshot writes. A value of -N waits one microsecond
+    /// for every N keys.
     RdbKeySaveDelay => integer("rdb-key-save-delay", "0", Bounds::new(i32::MIN as i64, INT_MAX)).hidden();
-    /// Wait so many microseconds for each key that is loaded, or, below 0, one for so many keys: for tests.
+    /// For tests: wait this many microseconds for each key that is loaded. A value of -N waits one microsecond for
+    /// every N keys.
     KeyLoadDelay => integer("key-load-delay", "0", Bounds::new(i32::MIN as i64, INT_MAX)).hidden();
     /// Remove snapshots that replication left.
     RdbDelSyncFiles => switch("rdb-del-sync-files", "no").no_meaning("the temporary file of a full sync is always deleted");
     /// Sync a snapshot in steps.
     RdbSaveIncrementalFsync => switch("rdb-save-incremental-fsync", "yes");
-    /// Whether snapshots and payloads of RESTORE of versions that are not known are refused (`strict`) or read as far as their values are
-    /// of known kinds (`relaxed`).
+    /// What happens to a snapshot or a payload of RESTORE whose version is unknown. `strict` refuses it. `relaxed`
+    /// reads it as far as its values are of known kinds.
     RdbVersionCheck => choice("rdb-version-check", "strict", &["strict", "relaxed"]);
-    /// Whether keys of types that this server lacks are left out of files and of a primary's stream. With `no` they stop
-    /// the start or the replication.
+    /// With `yes`, keys of a type that this server lacks are skipped in files and in a primary's stream. With `no`,
+    /// such a key stops the start or the replication.
     SkipMissingTypes => switch("skip-missing-types", "no");
-    /// Whether another server's files or stream are taken although a write, key, rule or index would be dropped or changed.
-    /// With `no`, that stops the start or the replication. The log names the losses in both cases.
+    /// With `yes`, the server takes another server's files or stream even if a write, key, rule or index would be
+    /// dropped or changed. With `no`, such a loss stops the start or the replication. The log names the losses in both
+    /// cases.
     AcceptLoss => switch("accept-loss", "no");
     /// Refuse writes after a snapshot failed.
     StopWritesOnBgsaveError => switch("stop-writes-on-bgsave-error", "yes");
@@ -441,15 +448,17 @@ rows! {
     HttpHosts => special("http-hosts", "", ConfigKind::Words(64));
     /// Serve HTTPS on `http-port`, with the `tls-` settings.
     HttpTls => switch("http-tls", "no").own_start_only();
-    /// Who may open the console on `http-port`. `auto` is `local`, but asks for a password where the client port keeps the peer out.
+    /// Who may open the console on `http-port`. `auto` admits this machine, as `local` does, but asks for a password if
+    /// the peer could not reach the client port.
     HttpConsole => choice("http-console", "auto", CONSOLE_ACCESS).own_start_only();
     /// How many HTTP connections may be open.
     HttpMaxClients => integer("http-maxclients", "128", Bounds::new(1, 10_000)).own_start_only();
     /// Close an HTTP connection that takes this many seconds to send its next request or to read a response.
     HttpTimeout => integer("http-timeout", "90", Bounds::new(1, 86_400));
-    /// How many batches of requests are timed by stage each second, at most, if `http-port` or `otlp-endpoint` is set.
+    /// The most batches of requests a second whose stages are timed. Timing runs only if `http-port` or `otlp-endpoint`
+    /// is set.
     TraceSamplesPerSecond => integer("trace-samples-per-second", "10", Bounds::new(0, 500));
-    /// The `http://` URL of an OpenTelemetry collector for those samples.
+    /// The `http://` URL of an OpenTelemetry collector, which gets each timed batch as a trace.
     OtlpEndpoint => text("otlp-endpoint", "").own_start_only();
     /// Which events are published for keys.
     NotifyKeyspaceEvents => special("notify-keyspace-events", "", ConfigKind::Text(TextRule::EventClasses));
@@ -461,30 +470,30 @@ rows! {
     /// Compresses strings of 128 bytes to 64 KiB in memory. `lz4` is faster, and `deflate` saves more. A new value applies to strings
     /// that are written or loaded later.
     StringCompression => choice("string-compression", "no", &["no", "lz4", "deflate"]);
-    /// How many fields a compact hash has.
+    /// The most fields that a compact hash has.
     HashMaxListpackEntries => integer("hash-max-listpack-entries", "512", SIZE).aliases(&["hash-max-ziplist-entries"]);
-    /// How long a value in a compact hash is.
+    /// The longest value that a compact hash holds.
     HashMaxListpackValue => memory("hash-max-listpack-value", "64", SIZE).aliases(&["hash-max-ziplist-value"]);
     /// How large a node of a list is.
     ListMaxListpackSize => integer("list-max-listpack-size", "-2", Bounds::new(i32::MIN as i64, INT_MAX)).aliases(&["list-max-ziplist-size"]);
     /// How many nodes at each end of a list stay uncompressed; 0 compresses none. A new value applies to nodes that are made or
     /// changed later.
     ListCompressDepth => integer("list-compress-depth", "0", COUNT);
-    /// How many numbers a set of integers has.
+    /// The most numbers that a compact set of integers has.
     SetMaxIntsetEntries => integer("set-max-intset-entries", "512", SIZE);
-    /// How many members a compact set has.
+    /// The most members that a compact set has.
     SetMaxListpackEntries => integer("set-max-listpack-entries", "128", SIZE);
-    /// How long a member of a compact set is.
+    /// The longest member that a compact set holds.
     SetMaxListpackValue => integer("set-max-listpack-value", "64", SIZE);
-    /// How many members a compact sorted set has.
+    /// The most members that a compact sorted set has.
     ZsetMaxListpackEntries => integer("zset-max-listpack-entries", "128", SIZE).aliases(&["zset-max-ziplist-entries"]);
-    /// How long a member of a compact sorted set is.
+    /// The longest member that a compact sorted set holds.
     ZsetMaxListpackValue => memory("zset-max-listpack-value", "64", SIZE).aliases(&["zset-max-ziplist-value"]);
-    /// How large a sparse HyperLogLog is.
+    /// The size up to which a HyperLogLog stays sparse.
     HllSparseMaxBytes => memory("hll-sparse-max-bytes", "3000", SIZE);
-    /// How large a node of a stream is.
+    /// The most bytes in a node of a stream.
     StreamNodeMaxBytes => memory("stream-node-max-bytes", "4kb", SIZE);
-    /// How many entries a node of a stream has.
+    /// The most entries in a node of a stream.
     StreamNodeMaxEntries => integer("stream-node-max-entries", "100", LONG);
     /// Run vector set commands on one thread.
     VsetForceSingleThreadedExecution => switch("vset-force-single-threaded-execution", "no").no_meaning(BY_EFFORT);
@@ -492,44 +501,46 @@ rows! {
     BusyReplyThreshold => integer("busy-reply-threshold", "5000", LONG).aliases(&["lua-time-limit"]);
     /// The memory that one run of a script or function may take.
     ScriptMaxMemory => memory("script-max-memory", "1gb", Bounds::new(16 << 20, 1 << 40));
-    /// The work that one command of a plug-in may do, in instructions of WebAssembly. One of Lua counts as four. Copied bytes count too.
+    /// The work that one command of a plug-in may do, in instructions of WebAssembly. An instruction of Lua counts as
+    /// four. Copied bytes count too.
     PluginFuel => integer("plugin-fuel", "4000000", Bounds::new(100_000, 1 << 40));
     /// Let no key expire by itself, and evict none, while data is imported (CLIENT IMPORT-SOURCE).
     ImportMode => switch("import-mode", "no");
 
     // Replication.
 
-    /// The master that is followed: a host and a port, or `no one`.
+    /// The primary that this server follows: a host and a port, or `no one`.
     ReplicaOf => special("replicaof", "no one", ConfigKind::Master).aliases(&["slaveof"]).start_only();
-    /// The password of the master.
+    /// The password with which a replica logs in to its primary.
     MasterAuth => text("masterauth", "").aliases(&["primaryauth"]).secret();
-    /// The user at the master.
+    /// The user as which a replica logs in to its primary.
     MasterUser => text("masteruser", "").aliases(&["primaryuser"]);
     /// How many replicas must be connected for writes to be accepted.
     MinReplicasToWrite => integer("min-replicas-to-write", "0", COUNT).aliases(&["min-slaves-to-write"]);
-    /// How far behind those replicas may be, in seconds.
+    /// How many seconds a replica may lag and still count for `min-replicas-to-write`.
     MinReplicasMaxLag => integer("min-replicas-max-lag", "10", COUNT).aliases(&["min-slaves-max-lag"]);
     /// Whether a replica stops when a command from its primary fails (both `panic` values) or only logs it.
     PropagationErrorBehavior => choice("propagation-error-behavior", "ignore", &["ignore", "panic", "panic-on-replicas"]);
-    /// How much of the stream a master keeps for replicas.
+    /// How much of the replication stream a primary keeps in memory for its replicas.
     ReplBacklogSize => memory("repl-backlog-size", "1mb", Bounds::new(1, i64::MAX).clamped(16384, i64::MAX)).effect(ConfigEffect::LimitClients);
-    /// How many seconds it is kept without replicas.
+    /// For how many seconds a primary without replicas keeps its backlog.
     ReplBacklogTtl => integer("repl-backlog-ttl", "3600", LONG);
-    /// How much of the append-only file is kept after a rewrite or a checkpoint, for members and replicas that lack it, and for
-    /// `repl-log-retention`. It shortens that retention only if it is set.
+    /// How much of the append-only file is kept after a rewrite or a checkpoint, for members and replicas that lack
+    /// those writes, and for `repl-log-retention`. The default does not shorten a retention; a value that you set does.
     ReplLogSize => memory("repl-log-size", "8gb", LONG);
-    /// For how many seconds that part is kept even if nobody lacks it, so that `simurgh restore --from` can continue a backup.
-    /// Any value but 0 turns timestamps on, whatever `aof-timestamp-enabled` says.
+    /// For how many seconds old parts of the append-only file are kept even if no replica needs them, so that
+    /// `simurgh restore --from` can continue a backup. Any value but 0 turns timestamps on, whatever
+    /// `aof-timestamp-enabled` says.
     ReplLogRetention => integer("repl-log-retention", "0", LONG).effect(ConfigEffect::SetTimestamps);
     /// Gather small packets for replicas.
     ReplDisableTcpNodelay => switch("repl-disable-tcp-nodelay", "no");
     /// Whether a replica serves, hides or drops its old data while it loads a snapshot.
     ReplDisklessLoad => choice("repl-diskless-load", "disabled", &["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"]);
-    /// Send snapshots without the disk.
+    /// Send the snapshot of a full sync straight to the replicas, without a file.
     ReplDisklessSync => switch("repl-diskless-sync", "yes");
     /// How many seconds to wait for more replicas, which then share one snapshot.
     ReplDisklessSyncDelay => integer("repl-diskless-sync-delay", "5", COUNT);
-    /// So many waiting replicas end that delay; 0 for no limit.
+    /// `repl-diskless-sync-delay` ends early once this many replicas wait; 0 never ends it early.
     ReplDisklessSyncMaxReplicas => integer("repl-diskless-sync-max-replicas", "0", COUNT);
     /// How many seconds between pings of replicas.
     ReplPingReplicaPeriod => integer("repl-ping-replica-period", "10", POSITIVE).aliases(&["repl-ping-slave-period"]);
@@ -550,17 +561,17 @@ rows! {
     ReplicaFullSyncBufferLimit => memory("replica-full-sync-buffer-limit", "0", SIZE).no_meaning("a full sync uses one connection, and the primary keeps the stream meanwhile");
     /// Let a replica go on after it could not write.
     ReplicaIgnoreDiskWriteErrors => switch("replica-ignore-disk-write-errors", "no").no_meaning("a replica waits until its disk takes writes again");
-    /// Leave eviction to the master.
+    /// A replica evicts no keys by itself, and leaves eviction to its primary.
     ReplicaIgnoreMaxmemory => switch("replica-ignore-maxmemory", "yes").aliases(&["slave-ignore-maxmemory"]);
     /// Free a replica's old data in the background.
     ReplicaLazyFlush => switch("replica-lazy-flush", "no").aliases(&["slave-lazy-flush"]).no_meaning("old data is always freed in the background");
     /// A replica refuses reads if it may lack a write that is older than this many milliseconds; 0 for no bound.
     ReplicaMaxLagMs => integer("replica-max-lag-ms", "0", COUNT);
-    /// Which replica is promoted first.
+    /// Which replica is promoted first: a lower number is preferred, and 0 asks not to be promoted.
     ReplicaPriority => integer("replica-priority", "100", COUNT).aliases(&["slave-priority"]);
     /// Refuse writes to a replica.
     ReplicaReadOnly => switch("replica-read-only", "yes").aliases(&["slave-read-only"]);
-    /// Answer from old data while the master is away.
+    /// A replica answers from its old data while its link to the primary is down.
     ReplicaServeStaleData => switch("replica-serve-stale-data", "yes").aliases(&["slave-serve-stale-data"]);
     /// How many milliseconds a promotion by Sentinel waits for the old primary to hand over its last writes; 0 promotes at once.
     ReplicaSwitchoverTimeoutMs => integer("replica-switchover-timeout-ms", "2000", COUNT);
@@ -573,9 +584,9 @@ rows! {
     GroupPeers => special("group-peers", "", ConfigKind::Words(super::value::PEERS_MAX)).own_start_only();
     /// The port for messages between the nodes of a group; 0 is 10000 above the port for clients.
     GroupPort => integer("group-port", "0", PORT).own_start_only();
-    /// The secret that the nodes of a group share. Without it, only peers on this machine or with a TLS certificate are accepted,
-    /// and a new one must know the password.
-    /// In a group it can change only by a swap with `group-second-secret`.
+    /// The secret that the nodes of a group share. Without it, the group port accepts only peers on this machine or
+    /// with a TLS certificate, and a new node must know the password. A running group changes its secret only with the
+    /// help of `group-second-secret`.
     GroupSecret => text("group-secret", "").secret();
     /// A further secret that is accepted from peers, so that `group-secret` can change node by node.
     GroupSecondSecret => text("group-second-secret", "").secret();
@@ -585,34 +596,39 @@ rows! {
     GroupNodeName => text("group-node-name", "").own_start_only();
     /// Vote in the group, and hold no data.
     GroupArbiter => switch("group-arbiter", "no").own_start_only();
-    /// What a reply in a group waits for: the disks of a majority, or with `async` only what `appendfsync` says. `auto` is
-    /// `async` in a cluster that has no `group-peers` or several `cluster-groups`, unless all its nodes have had `quorum`.
-    /// Otherwise it is `quorum`.
+    /// What a reply in a group waits for. `quorum` waits for the disks of a majority, and `async` only for what
+    /// `appendfsync` promises. `auto` means `async` in a cluster that has no `group-peers` or has several
+    /// `cluster-groups`, and `quorum` elsewhere. Once all nodes of such a cluster have had `quorum`, `auto` means
+    /// `quorum` there too.
     GroupDurability => choice("group-durability", "auto", &["auto", "quorum", "async"]).effect(ConfigEffect::SetFsync);
     /// After how many milliseconds of silence a node of the group counts as lost.
     GroupTimeoutMs => integer("group-timeout-ms", "1000", Bounds::new(200, 600_000)).own_start_only();
     /// A port on which a node of a group answers only Sentinel's commands; 0 for none.
     GroupSentinelPort => integer("group-sentinel-port", "0", PORT);
-    /// The password of that port.
+    /// The password of `group-sentinel-port`.
     GroupSentinelPassword => text("group-sentinel-password", "").secret();
 
     // Cluster.
 
-    /// Be a node of a cluster. Without `group-peers` it begins alone and without slots, as in Redis.
+    /// Run as a node of a cluster. Without `group-peers`, the node begins alone and without slots, as in Redis.
     ClusterEnabled => switch("cluster-enabled", "no").start_only();
     /// In cluster mode, let a command, a transaction or a script use keys of several slots that one group owns.
     ClusterAllowCrossSlot => switch("cluster-allow-cross-slot", "no");
-    /// How many groups the nodes of `group-peers` form. A later node begins a group while there are fewer.
+    /// How many groups the nodes of `group-peers` form. A node that joins later begins a new group while the cluster
+    /// has fewer groups than this.
     ClusterGroups => integer("cluster-groups", "1", Bounds::new(1, 1000)).own_start_only();
     /// FUNCTION LOAD, DELETE, FLUSH and RESTORE on this node change the libraries of all groups.
     ClusterSharedFunctions => switch("cluster-shared-functions", "no");
-    /// The file that Redis or Valkey has left. A node that has never been in a cluster forms the one that it describes.
+    /// The file in which Redis or Valkey has described its cluster. A node that has never been in a cluster of Simurgh
+    /// reads it, and forms that cluster.
     ClusterConfigFile => text("cluster-config-file", "nodes.conf").start_only();
     /// How that file is saved.
     ClusterConfigSaveBehavior => choice("cluster-config-save-behavior", "sync", &["sync", "best-effort"]).no_meaning(NO_GOSSIP);
     /// The port for messages between nodes, unless `group-port` is set.
     ClusterPort => integer("cluster-port", "0", PORT).start_only();
-    /// For how many milliseconds a silent primary keeps its role. The default applies only in an asynchronous cluster that does not set `group-timeout-ms`. Otherwise the longer of the two applies, and CONFIG GET shows that.
+    /// For how many milliseconds a silent primary keeps its role. The default applies only in an asynchronous cluster
+    /// that does not set `group-timeout-ms`. If `group-timeout-ms` is longer, or this directive does not apply,
+    /// `group-timeout-ms` takes its place. CONFIG GET shows the time in force.
     ClusterNodeTimeout => integer("cluster-node-timeout", "15000", LONG);
     /// For how many node timeouts, plus ten seconds, a silent replica of an asynchronous cluster keeps its right to take over. With 0 there is no limit, and a replica that has restarted may take over too.
     ClusterReplicaValidityFactor => integer("cluster-replica-validity-factor", "10", COUNT).aliases(&["cluster-slave-validity-factor"]);
@@ -620,15 +636,17 @@ rows! {
     ClusterMigrationBarrier => integer("cluster-migration-barrier", "1", COUNT).no_meaning("replicas change their group only by CLUSTER REPLICATE");
     /// A group that gives away its last slot joins the new owner as replicas.
     ClusterAllowReplicaMigration => switch("cluster-allow-replica-migration", "yes");
-    /// Refuse commands while a slot has no owner, or its group has no primary after a failover was due.
+    /// Refuse commands while any slot has no owner, or while the group that owns it has no primary and its failover is
+    /// overdue.
     ClusterRequireFullCoverage => switch("cluster-require-full-coverage", "yes");
-    /// Begin no failover for the sake of this replica. It still wins an election if it has the newest data.
+    /// This replica does not take over from its primary by itself. If an election takes place, it still wins if it has
+    /// the newest data.
     ClusterReplicaNoFailover => switch("cluster-replica-no-failover", "no").aliases(&["cluster-slave-no-failover"]);
     /// Answer reads while the cluster is down.
     ClusterAllowReadsWhenDown => switch("cluster-allow-reads-when-down", "no");
     /// Serve sharded channels while the cluster is down.
     ClusterAllowPubsubshardWhenDown => switch("cluster-allow-pubsubshard-when-down", "yes");
-    /// How many bytes of Pub/Sub messages may wait for another node; 0 is 256 MiB. Further ones are dropped.
+    /// How many bytes of Pub/Sub messages may wait for another node; 0 is 256 MiB. Further messages are dropped.
     ClusterLinkSendbufLimit => memory("cluster-link-sendbuf-limit", "0", SIZE);
     /// The address that the node announces.
     ClusterAnnounceIp => text("cluster-announce-ip", "");
@@ -650,7 +668,7 @@ rows! {
     ClusterAnnounceClientPort => integer("cluster-announce-client-port", "0", PORT);
     /// The TLS port for clients.
     ClusterAnnounceClientTlsPort => integer("cluster-announce-client-tls-port", "0", PORT);
-    /// By what clients are sent to another node.
+    /// How nodes are named to clients, as in a redirect: by IP address, by host name, or not at all.
     ClusterPreferredEndpointType => choice("cluster-preferred-endpoint-type", "ip", &["ip", "hostname", "unknown-endpoint"]);
     /// For how many seconds a forgotten node stays forgotten.
     ClusterBlacklistTtl => integer("cluster-blacklist-ttl", "60", LONG).no_meaning(NO_GOSSIP);
@@ -677,7 +695,7 @@ rows! {
     AofLoadCorruptTailMaxSize => memory("aof-load-corrupt-tail-max-size", "0", LONG).hidden().no_meaning("damage is handled as docs/applications/durability.md describes; see simurgh check-aof");
     /// How many bytes of changes a migration's target may lack when the source stops serving the slots.
     ClusterSlotMigrationHandoffMaxLagBytes => memory("cluster-slot-migration-handoff-max-lag-bytes", "1mb", LONG).hidden();
-    /// After how many milliseconds a migration fails whose target has not taken the last changes.
+    /// A migration fails if its target has not taken the last changes within this many milliseconds.
     ClusterSlotMigrationWritePauseTimeout => integer("cluster-slot-migration-write-pause-timeout", "10000", LONG).hidden();
     /// Keep histograms of the memory of keys.
     KeyMemoryHistograms => switch("key-memory-histograms", "no").hidden().no_meaning("these histograms are not kept");
@@ -694,9 +712,11 @@ rows! {
 
     // Redis's module `bf`.
 
-    /// The milliseconds that a query without `TIMEOUT` may take, also while it waits for a build. 0 is no limit. Redis has 500.
+    /// The milliseconds that a query without `TIMEOUT` may take, also while it waits for a build. 0 is no limit.
+    /// Redis's default is 500.
     SearchTimeout => integer("search-timeout", "30000", LONG);
-    /// At that limit, `fail` answers an error, and `return` the hits so far. Redis has `return`.
+    /// What a query does at `search-timeout`: `fail` answers an error, and `return` answers the hits so far. Redis's
+    /// default is `return`.
     SearchOnTimeout => choice("search-on-timeout", "fail", &["return", "fail"]);
     /// The dialect of a query without `DIALECT`.
     SearchDefaultDialect => integer("search-default-dialect", "1", Bounds::new(1, 4));
@@ -704,11 +724,12 @@ rows! {
     SearchDefaultScorer => choice("search-default-scorer", "bm25std", SCORERS);
     /// The greatest offset and count in the `LIMIT` of FT.SEARCH.
     SearchMaxSearchResults => integer("search-max-search-results", "1000000", Bounds::new(0, 1 << 31));
-    /// The same for FT.AGGREGATE.
+    /// The greatest offset and count in the `LIMIT` of FT.AGGREGATE.
     SearchMaxAggregateResults => integer("search-max-aggregate-results", "2147483648", Bounds::new(0, 1 << 31));
-    /// The most terms that a prefix, a wildcard or a fuzzy term may stand for. More are an error. Redis has 200, and drops the rest.
+    /// The most terms that a prefix, a wildcard or a fuzzy term may stand for. A query with more gets an error. Redis's
+    /// default is 200, and Redis drops the further terms.
     SearchMaxPrefixExpansions => integer("search-max-prefix-expansions", "4294967295", Bounds::new(1, u32::MAX as i64));
-    /// A shorter prefix matches nothing.
+    /// The least length of a prefix in a query. A shorter prefix matches nothing.
     SearchMinPrefix => integer("search-min-prefix", "2", Bounds::new(1, u32::MAX as i64));
     /// The milliseconds for which a cursor may be idle.
     SearchCursorMaxIdle => integer("search-cursor-max-idle", "300000", Bounds::new(1, i64::MAX));
@@ -716,9 +737,9 @@ rows! {
     SearchQueryMemoryMax => memory("search-query-memory-max", "1gb", Bounds::unsigned(1 << 20, i64::MAX));
     /// The rate of false positives of a Bloom filter that its first item creates: above 0 and below 1.
     BfErrorRate => special("bf-error-rate", "0.01", ConfigKind::Text(TextRule::Rate));
-    /// The capacity of such a Bloom filter.
+    /// The capacity of a Bloom filter that its first item creates.
     BfInitialSize => integer("bf-initial-size", "100", Bounds::new(1, 1 << 30));
-    /// By which factor a new Bloom filter grows. With 0 it does not.
+    /// By which factor a new Bloom filter grows. With 0 the filter does not grow.
     BfExpansionFactor => integer("bf-expansion-factor", "2", Bounds::new(0, 32_768));
     /// The capacity of a cuckoo filter that its first item creates. It is at least twice the bucket size.
     CfInitialSize => integer("cf-initial-size", "1024", Bounds::new(1, 1 << 30));
@@ -726,16 +747,17 @@ rows! {
     CfBucketSize => integer("cf-bucket-size", "2", Bounds::new(1, 255));
     /// How often a new cuckoo filter moves items to make room before it grows.
     CfMaxIterations => integer("cf-max-iterations", "20", Bounds::new(1, 65_535));
-    /// By which factor a new cuckoo filter grows. With 0 it does not.
+    /// By which factor a new cuckoo filter grows. With 0 the filter does not grow.
     CfExpansionFactor => integer("cf-expansion-factor", "1", Bounds::new(0, 32_768));
-    /// With so many layers, a cuckoo filter takes no more items.
+    /// A cuckoo filter that has this many layers takes no more items.
     CfMaxExpansions => integer("cf-max-expansions", "32", Bounds::new(1, 65_536));
 
     // Redis's module `timeseries`.
 
     /// The retention of a new time series, in milliseconds. With 0 it keeps all samples.
     TsRetentionPolicy => integer("ts-retention-policy", "0", Bounds::new(0, i64::MAX));
-    /// What a new time series does with a second sample at the same time. One that Redis has stored without a policy gets it too.
+    /// What a new time series does with a second sample at the same time. This also applies to a series that Redis has
+    /// stored without a policy.
     TsDuplicatePolicy => choice("ts-duplicate-policy", "block", &["block", "first", "last", "min", "max", "sum"]);
     /// The most bytes in a chunk of a new time series: a multiple of 8 from 48 to 1048576.
     TsChunkSizeBytes => special("ts-chunk-size-bytes", "4096", ConfigKind::Text(TextRule::ChunkBytes));
@@ -762,7 +784,7 @@ rows! {
     TlsClientCertFile => text("tls-client-cert-file", "");
     /// The key for outgoing connections.
     TlsClientKeyFile => text("tls-client-key-file", "");
-    /// The password of that key.
+    /// The password of the key for outgoing connections.
     TlsClientKeyFilePass => text("tls-client-key-file-pass", "").secret();
     /// The Diffie-Hellman parameters.
     TlsDhParamsFile => text("tls-dh-params-file", "").no_meaning("keys are exchanged on elliptic curves, which need no parameters");
@@ -774,11 +796,12 @@ rows! {
     TlsAuthClients => choice("tls-auth-clients", "yes", &["no", "yes", "optional"]);
     /// Take the user from the client's certificate.
     TlsAuthClientsUser => choice("tls-auth-clients-user", "off", &["CN", "URI", "off"]);
-    /// Treat a certificate that names no enabled user like no certificate, as Valkey does. Otherwise its client needs a password.
+    /// With `yes`, a certificate that names no enabled user counts as no certificate, as in Valkey. With `no`, its
+    /// client needs a password.
     TlsAuthClientsFallback => switch("tls-auth-clients-fallback", "no");
     /// Look for changed certificate files every so many seconds; 0 never looks.
     TlsAutoReloadInterval => integer("tls-auto-reload-interval", "5", COUNT);
-    /// Use TLS to the master, and on the group port and the Sentinel port.
+    /// Use TLS on the link to the primary, on the group port and on the Sentinel port.
     TlsReplication => switch("tls-replication", "no");
     /// Use TLS for MIGRATE, for migrations of slots, for queries between groups, and on the group port. This also needs `tls-port` or `tls-replication`.
     TlsCluster => switch("tls-cluster", "no");
@@ -792,7 +815,7 @@ rows! {
     TlsPreferServerCiphers => switch("tls-prefer-server-ciphers", "no");
     /// Resume sessions.
     TlsSessionCaching => switch("tls-session-caching", "yes");
-    /// How many sessions are kept, at most 262144; 0 keeps that many.
+    /// How many sessions are kept. 0, or any value above 262144, keeps 262144.
     TlsSessionCacheSize => integer("tls-session-cache-size", "20480", COUNT);
     /// For how many seconds a session is kept.
     TlsSessionCacheTimeout => integer("tls-session-cache-timeout", "300", COUNT);

@@ -105,7 +105,7 @@ fn command_tables(out: &mut String, groups: &[DocumentedGroup]) {
     let have: usize = groups.iter().map(|group| group.commands.iter().filter(count).count()).sum();
     let _ = write!(
         out,
-        "## Commands\n\n{have} of the {total} commands in the cores of Redis 8.10 and Valkey 9.1 and in Redis's [sketches](sketches.md), [JSON](json.md) and [time series](time-series.md) are built.\nThe last column names where a command comes from, if not from Redis 8.2 and Valkey 9.1 both.\n\n"
+        "## Commands\n\n{have} of the {total} commands in the cores of Redis 8.10 and Valkey 9.1 and in Redis's [sketches](sketches.md), [JSON](json.md) and [time series](time-series.md) are built.\nThe last column names the servers that have a command. It is empty if both Redis 8.2 and Valkey 9.1 have it.\n\n"
     );
     let (mut whole, mut absent) = (Vec::new(), Vec::new());
     for group in groups {
@@ -123,6 +123,9 @@ fn command_tables(out: &mut String, groups: &[DocumentedGroup]) {
             let _ = writeln!(out, "| {} | {} | {} |", known.name, state(known, group), known.origin());
         }
         out.push('\n');
+    }
+    if absent.is_empty() {
+        return;
     }
     out.push_str("### Groups of which nothing is built yet\n\n| group | commands |\n| --- | --- |\n");
     for group in absent {
@@ -210,11 +213,11 @@ when they connect is replayed byte for byte (`tests/cases/handshake-*.case`).
 fn document() -> String {
     let mut out = format!(
         "# Compatibility\n\n<!-- Made from the command table and tests/compatibility/ by `{HOW_TO_UPDATE}`. -->\n\n\
-         The contract is Redis 8.2.3: replies, errors and side effects are compared with it byte for byte, by the cases in\n\
-         `tests/cases`, by generated streams of commands, and by its own Tcl suite. Commands that only Redis 8.10 or Valkey 9.1\n\
-         has are compared with those. Where Redis 8.8 has mended a bug of 8.2, the mend holds: `~` trims with DELREF and ACKED, and\n\
-         bounds of scores and numbers for SORT are read as in 8.8. A command that is not built is unknown, and says so. CLUSTER, ASKING, READONLY and\n\
-         READWRITE need [cluster mode](../operators/cluster.md); the last two also work after\n\
+         Simurgh behaves as Redis 8.2.3 does. Replies, errors and side effects are compared with that server byte for byte, by the cases in\n\
+         `tests/cases`, by generated streams of commands, and by Redis's own Tcl suite. A command that only Redis 8.10 or Valkey 9.1\n\
+         has is compared with that server. Where Redis 8.8 has mended a bug of 8.2, Simurgh follows 8.8: `~` trims with DELREF and ACKED, and\n\
+         bounds of scores and numbers for SORT are read as in 8.8. A command that is not built gets the error for an unknown command.\n\
+         CLUSTER, ASKING, READONLY and READWRITE need [cluster mode](../operators/cluster.md); the last two also work after\n\
          [CLIENT CAPA REDIRECT](../operators/replication.md#redirects).\n\n"
     );
     command_tables(&mut out, &groups(&read("compatibility/commands.txt")));
@@ -222,7 +225,7 @@ fn document() -> String {
     out.push_str(CLIENTS);
     scores(&mut out, &read("tcl/score.txt"));
     out.push_str(
-        "## Tests of the Tcl suites that are left out\n\nBy name, each with its reason. Every other test of the files that `tests/tcl/run` lists passes.\n\n",
+        "## Tests of the Tcl suites that are left out\n\nThese tests are left out, each group for the reason above it. Every other test of the files that `tests/tcl/run` lists passes.\n\n",
     );
     exclusions(&mut out, "Redis 8.2", &read("tcl/excluded-redis-8.2.txt"));
     exclusions(&mut out, "Valkey", &read("tcl/excluded-valkey.txt"));
