@@ -11,7 +11,6 @@ use simurgh_node::client::Client;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_store::control::group::OrderOutcome;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::sync::Arc;
@@ -41,18 +40,6 @@ pub(super) fn order_with_reply(client: &mut Client, order: Order, reply: OrderRe
     view(client)?;
     check_may_wait(client)?;
     let outcome = client.node.group.order(order);
-    reply.after(client, outcome)
-}
-
-/// The same for a task that has further steps. It goes on if the client leaves.
-pub(super) fn order_by_task(
-    client: &mut Client,
-    task: impl Future<Output = OrderOutcome> + Send + 'static,
-    reply: OrderReply,
-) -> Result<(), CommandError> {
-    check_may_wait(client)?;
-    let (answer, outcome) = oneshot::channel();
-    core::spawn(async move { drop(answer.send(task.await)) });
     reply.after(client, outcome)
 }
 

@@ -1,6 +1,5 @@
 //! REPLCONF, PSYNC and SYNC: a connection becomes a replica. `actors/replication/src/replica_link.rs` serves it from then on.
 
-use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{MemberClaim, SnapshotFilter};
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
@@ -112,9 +111,7 @@ fn check_group(store: &Store, member: Option<MemberClaim>) -> Result<(), Command
 }
 
 fn check_ticket(client: &Client, claim: MemberClaim) -> Result<(), CommandError> {
-    if client.node.group.view().is_some_and(|view| MemberTicket::is_required(&view))
-        && client.shared.member.get().is_none_or(|login| login.ticket.node != claim.node)
-    {
+    if client.shared.member.get().is_none_or(|login| login.ticket.node != claim.node) {
         return Err(CommandError::Text("NOMASTERLINK Can't SYNC as a member without that member's ticket"));
     }
     Ok(())
@@ -127,6 +124,7 @@ fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), Comma
         return Err(CommandError::Text("NOMASTERLINK Can't SYNC while not connected with my master"));
     }
     let replica = client.session.replica.get_or_insert_default();
+    replica.profile.check_release()?;
     check_group(&client.node.store, replica.profile.member)?;
     if let Some(claim) = replica.profile.member {
         check_ticket(client, claim)?;

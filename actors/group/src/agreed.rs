@@ -1,30 +1,16 @@
 //! What a node does because its group has agreed on it, and not because of its own directives.
 
-use simurgh_cluster::group::{GroupView, ProtocolVersion, SavedState};
+use simurgh_cluster::group::{GroupView, SavedState};
 use simurgh_node::Node;
 
 /// Comes before the data is loaded.
 pub(super) fn follow_saved_state(node: &Node, saved: &SavedState) {
     follow_durability(node, saved.waits_for_quorum());
-    let may_go_back = saved.version().is_some_and(|version| !version.has_new_engine_format());
-    if let Some(engine) = node.store.engine.as_ref().filter(|_| may_go_back) {
-        engine.keep_format_6();
-    }
-    follow_format(node, saved.version());
 }
 
 pub(super) fn follow_view(node: &Node, view: &GroupView) {
     let Some(map) = &view.map else { return };
     follow_durability(node, map.waits_for_quorum);
-    if let Some(engine) = node.store.engine.as_ref().filter(|_| view.version.has_new_engine_format()) {
-        engine.end_format_6();
-    }
-    follow_format(node, Some(view.version));
-}
-
-fn follow_format(node: &Node, version: Option<ProtocolVersion>) {
-    let may_go_back = version.is_some_and(|version| !version.has_paged_strings());
-    node.store.engine.iter().for_each(|engine| engine.keep_format_8(may_go_back));
 }
 
 /// A cache has no log to sync, so it stays asynchronous. The status names that difference.

@@ -173,12 +173,6 @@ impl StreamApplier {
         if node.store.puts_off_changes() {
             return Ok(0);
         }
-        if Author::matters_to(lookups.categories)
-            && !node.store.commitment.is_in_group()
-            && commands.iter().any(|(args, _)| Author::is_marked(args.at(0)))
-        {
-            ForeignPrimary { node, epoch: self.epoch }.judge_replicas(&held)?;
-        }
         rarely!(BatchPutOff, return Ok(0));
         session.begin_hold();
         let mut later =

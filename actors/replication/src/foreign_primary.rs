@@ -13,7 +13,6 @@ use simurgh_protocol::command::Categories;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::json::Author;
-use simurgh_store::shard::AllShards;
 use simurgh_store::stream::peers::{Upstream, seconds_since};
 use simurgh_store::verdict::{Accepted, LossKind, ModuleSettings, Verdict};
 use std::time::Duration;
@@ -51,18 +50,6 @@ impl ForeignPrimary<'_> {
     /// Whose rules the JSON commands of its stream follow.
     pub async fn json_author(self) -> Result<Author, LinkError> {
         Ok(self.probe().await?.unwrap_or_default().json_author)
-    }
-
-    /// Fails if a replica of this node would run marked writes by other rules. No replica begins to sync while all shards are held.
-    pub fn judge_replicas(self, _held: &AllShards<'_>) -> Result<(), LinkError> {
-        let replication = &self.node.store.replication;
-        replication.note_marked_write();
-        let mut verdict = Verdict::default();
-        for replica in replication.peers().replicas.values().filter(|replica| replica.ignores_marks) {
-            let loss = format!("the replica {} would run Redis's writes by other rules (upgrade it)", replica.address);
-            verdict.add(LossKind::Data, &loss);
-        }
-        Ok(verdict.check(Accepted::by(&self.node.configuration.current().settings))?)
     }
 
     /// Fails if these writes, or earlier ones, have failed here. The link then stays down until that is accepted.

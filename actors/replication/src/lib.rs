@@ -61,7 +61,6 @@ mod undo;
 pub use migration::Migration;
 pub use outgoing::{admits_members, password_of};
 pub use replica_task::{ReplicaConnection, adopt_replica};
-pub use slots::check_vacancy;
 pub use switchover::switch_over;
 pub use undo::dump_for_undo;
 

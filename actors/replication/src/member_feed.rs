@@ -7,7 +7,7 @@
 
 use super::LinkError;
 use super::replica_link::ReplicaLink;
-use simurgh_cluster::group::{LinkFrame, LinkTerms, MemberTicket};
+use simurgh_cluster::group::{LinkFrame, LinkTerms};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::{core, time};
 use simurgh_store::news::Topic;
@@ -44,13 +44,11 @@ pub(super) struct MemberFeed {
 }
 
 impl ReplicaLink<'_> {
-    /// Ends the link of a process whose place in the group another has taken, and one from before the group knew tickets.
+    /// Ends the link of a process whose place in the group another has taken.
     pub(super) fn check_ticket(&self) -> Result<(), LinkError> {
         let Some((claim, view)) = self.profile.member.zip(self.node.group.view()) else { return Ok(()) };
-        let is_valid = match self.client.member.get() {
-            Some(login) => view.node(claim.node).is_none() || login.ticket.is_current(&view),
-            None => !(self.is_streaming && MemberTicket::is_required(&view)),
-        };
+        let has_ticket = self.client.member.get().is_some_and(|login| login.ticket.is_current(&view));
+        let is_valid = has_ticket || view.node(claim.node).is_none();
         if is_valid { Ok(()) } else { Err(LinkError::Refused("it must prove again that it is a member".to_owned())) }
     }
 
@@ -64,7 +62,7 @@ impl ReplicaLink<'_> {
         self.feed.sent = LinkFrame {
             committed_offset: committed.map_or(0, |end| end.offset),
             round: commitment.begin_round(),
-            terms: if self.profile.reads_terms { terms } else { LinkTerms::default() },
+            terms,
         };
         let mut frame = std::mem::take(&mut self.feed.frame);
         frame.clear();

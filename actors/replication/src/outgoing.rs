@@ -1,7 +1,7 @@
 //! Connections on which this node is the client of another server.
 
 use super::LinkError;
-use simurgh_cluster::group::{GroupId, MemberTicket, PeerTicket};
+use simurgh_cluster::group::{GroupId, PeerTicket};
 use simurgh_cluster::replication::{PeerError, take_line};
 use simurgh_kernel::net::{AsyncWrite, NetStream, connect_by};
 use simurgh_kernel::time;
@@ -100,8 +100,7 @@ pub(super) fn user_of(node: &Node) -> Option<Vec<u8>> {
 /// Whether a primary with these users would let this node log in and follow it.
 pub fn admits_members(node: &Node, users: &AclUsers) -> bool {
     let live = node.configuration.current();
-    let has_ticket = live.settings.secret(ConfigKey::GroupSecret).is_some()
-        && node.group.view().is_some_and(|view| MemberTicket::is_required(&view));
+    let has_ticket = live.settings.secret(ConfigKey::GroupSecret).is_some() && node.group.view().is_some();
     // Migrations of slots and the probe of the lag log in as a user even then.
     if has_ticket && !node.store.layout.hasher.is_for_cluster() && live.config.replication.read_lag_ms_max == 0 {
         return true;

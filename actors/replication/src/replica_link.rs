@@ -118,7 +118,6 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
         acknowledges: request != SyncRequest::Legacy,
         is_member: profile.member.is_some(),
         is_foreign: profile.is_foreign_server(),
-        ignores_marks: profile.ignores_marks(),
         needs_full_sync: false,
         lacks_indexes: false,
         applied: 0,
@@ -160,10 +159,7 @@ impl ReplicaLink<'_> {
     /// Grants a partial resync if that is possible, and the replica has the stream up to `readable_from`.
     async fn try_continue(&mut self, readable_from: u64) -> Result<bool, LinkError> {
         let SyncRequest::Continue(history) = self.request else { return Ok(false) };
-        let replication = &self.node.store.replication;
-        let misreads = (self.profile.ignores_marks() && replication.has_marked_writes())
-            || self.lacks_plugins()
-            || self.needs_full_sync();
+        let misreads = self.lacks_plugins() || self.needs_full_sync();
         let history = history.filter(|&(_, offset)| offset >= readable_from && !misreads);
         let found = if let Some((id, offset)) = history { self.find_backlog(&id, offset).await? } else { None };
         let Some((id, first_bytes)) = found else {
@@ -188,7 +184,7 @@ impl ReplicaLink<'_> {
 
     /// The earlier ids to tell this replica.
     pub fn ancestry_of(&self, id: &ReplicationId) -> Ancestry {
-        if self.profile.reads_ancestry { self.node.store.stream.ancestry_of(id) } else { Ancestry::default() }
+        if self.profile.reads_ancestry() { self.node.store.stream.ancestry_of(id) } else { Ancestry::default() }
     }
 
     /// Looks in memory, then in the append-only file. Returns the stream's current id, and the bytes that the search has read.

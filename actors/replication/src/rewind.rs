@@ -30,15 +30,12 @@ use std::time::Duration;
 /// A rewrite that another snapshot holds up must not keep the member from its link for longer than this.
 const INCREMENT_PATIENCE: Duration = Duration::from_millis(500);
 
-/// Asks the primary for its epochs, and compares them with this node's. A primary of 0.3.0 does not tell them.
+/// Asks the primary for its epochs, and compares them with this node's.
 pub(super) async fn ask_for_fork(link: &mut PrimaryLink<'_>) -> Result<Option<Fork>, LinkError> {
     let mut request = Vec::new();
     encode_command(&mut request, [&b"REPLCONF"[..], b"simurgh-epochs", b"*"].into_iter());
     link.send(&request).await?;
     let line = link.read_line().await?;
-    if line.starts_with(b"-ERR") {
-        return Ok(None);
-    }
     let text = String::from_utf8_lossy(&line);
     let id = text.strip_prefix('+').and_then(|words| ReplicationId::parse(words.split(' ').next()?.as_bytes()));
     let id = id.ok_or_else(|| PeerError::refused("REPLCONF", &line))?;

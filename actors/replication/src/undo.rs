@@ -159,7 +159,7 @@ impl TailUndo {
         link.undo_attempts.count += 1;
         link.send(&request).await?;
         let line = link.read_line().await?;
-        // A primary of 0.4.0 does not know the request.
+        // The values may be too large for the primary to send.
         if line.starts_with(b"-ERR") {
             return Ok(give_up(link, PeerError::refused("REPLCONF", &line)));
         }

@@ -89,9 +89,6 @@ impl ActiveSettings {
 /// Gets each new version during the probation of an upgrade.
 pub trait SettingsMirror: Send + Sync + std::fmt::Debug {
     fn settings(&self, settings: &ConfigValues);
-
-    /// The files are about to get a format that the other process cannot read.
-    fn format_changes(&self);
 }
 
 /// The configuration of a node.
@@ -159,11 +156,6 @@ impl Configuration {
 
     pub fn set_mirror(&self, mirror: Option<Arc<dyn SettingsMirror>>) {
         *self.mirror.lock() = mirror;
-    }
-
-    /// The other process of an upgrade.
-    pub fn mirror(&self) -> Option<Arc<dyn SettingsMirror>> {
-        self.mirror.lock().clone()
     }
 
     /// Changes the DEBUG settings.

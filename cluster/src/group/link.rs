@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The header is no part of the stream, so confirming a read moves no offset and touches no disk. An empty frame also shows
-//! that the primary is alive. For a member that has announced `capa simurgh-terms`, the highest byte of the round has [`LinkTerms`].
+//! that the primary is alive. The highest byte of the round has [`LinkTerms`].
 
 use bytes::{Buf, BufMut};
 
@@ -13,7 +13,7 @@ const HEADER_BYTES: usize = 20;
 
 const TERMS_SHIFT: u32 = 56;
 
-/// What a member may rely on. A primary of 0.4.0 grants none of it.
+/// What a member may rely on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkTerms {
     /// Nobody waits for the sync of this frame.

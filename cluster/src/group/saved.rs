@@ -163,12 +163,6 @@ impl SavedState {
         reign.is_some_and(|reign| reign.primary != self.identity.id && self.identity.synced.epoch < reign.epoch)
     }
 
-    /// The version in force when the node last knew it.
-    #[must_use]
-    pub fn version(&self) -> Option<ProtocolVersion> {
-        self.log.as_ref().map(|log| log.applied.version)
-    }
-
     /// [`ClusterMap::waits_for_quorum`] of the last map, also if the node has given up its id.
     #[must_use]
     pub fn waits_for_quorum(&self) -> bool {

@@ -8,7 +8,6 @@
 //! is an HMAC under `group-secret`. It covers the primary's run too, so no other process accepts it.
 
 use super::names::NodeId;
-use super::versions::ProtocolVersion;
 use super::view::GroupView;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
@@ -22,18 +21,9 @@ pub struct MemberTicket {
 }
 
 impl MemberTicket {
-    /// Whether all nodes of the group know tickets.
-    #[must_use]
-    pub fn is_required(view: &GroupView) -> bool {
-        view.version >= ProtocolVersion::V4
-    }
-
-    /// The password with which the node that has `view` logs in at its primary, unless that is too old for tickets.
+    /// The password with which the node that has `view` logs in at its primary.
     #[must_use]
     pub fn issue(view: &GroupView, secret: &[u8]) -> Option<String> {
-        if !Self::is_required(view) && view.primary()?.newest_version? < ProtocolVersion::V4 {
-            return None;
-        }
         let ticket = Self { node: view.own_id, run: view.node(view.own_id)?.run? };
         let primary_run = view.map.as_ref()?.groups.get(&view.id)?.reign.as_ref()?.run;
         let proof = u128::from_be_bytes(*ticket.mac(secret, primary_run).finalize().into_bytes().first_chunk()?);

@@ -1,6 +1,5 @@
 //! The versions of the protocol of groups. `docs/decisions/0015-versions-of-a-group.md` says how nodes agree on one.
 
-use simurgh_protocol::data_types::{self, Release};
 use std::fmt;
 
 /// A version of the messages, of the entries of Raft's log, and of the file that stores them.
@@ -14,30 +13,6 @@ impl ProtocolVersion {
     pub(super) const V6: Self = Self(6);
     pub(super) const V7: Self = Self(7);
 
-    /// Whether no node can go back to 0.3.0, which reads only format 6 of a storage engine.
-    #[must_use]
-    pub fn has_new_engine_format(self) -> bool {
-        self >= Self::V4
-    }
-
-    /// Whether no node can go back to 0.4.0, which cannot read format 12 of a storage engine.
-    #[must_use]
-    pub fn has_paged_strings(self) -> bool {
-        self >= Self::V6
-    }
-
-    /// Whether the map notes that the target of a migration has found the slots empty.
-    #[must_use]
-    pub fn notes_acceptance(self) -> bool {
-        self >= Self::V4
-    }
-
-    /// Whether every node can answer a query with a portion: reduced rows, or one page of a cursor.
-    #[must_use]
-    pub fn has_portions(self) -> bool {
-        self >= Self::V6
-    }
-
     /// Whether a commit of an asynchronous cluster needs every member.
     #[must_use]
     pub fn has_unanimous_epochs(self) -> bool {
@@ -47,15 +22,7 @@ impl ProtocolVersion {
     /// Whether every node can apply and load all data types, and index definitions.
     #[must_use]
     pub fn has_new_types(self) -> bool {
-        data_types::ALL.iter().all(|row| self >= Self::for_types_of(row.since))
-    }
-
-    /// The version from which a group may hold the types that came with a release.
-    fn for_types_of(release: Release) -> Self {
-        match release {
-            Release::V0_1 | Release::V0_3 => Self::V3,
-            Release::V0_4 => Self::V5,
-        }
+        self >= Self::V5
     }
 }
 

@@ -85,6 +85,7 @@ impl ReplicaHandshake {
         if let Some(address) = greeting.address {
             handshake.add("REPLCONF", &[b"ip-address", address]);
         }
+        // A primary of 0.5.0 takes a replica without `simurgh-ancestry`, `simurgh-terms` or `simurgh-marks` for an older one.
         // Before a login, a request of more than ten words ends the connection, and would hide the reply NOAUTH.
         let capabilities = ["eof", "psync2", "simurgh", "simurgh-ancestry"];
         handshake.add("REPLCONF", capabilities.map(|name| [b"capa", name.as_bytes()]).as_flattened());

@@ -5,6 +5,9 @@ use simurgh_protocol::CommandError;
 use simurgh_protocol::number::parse_i64;
 
 const ADDRESS_BYTES_MAX: usize = 255;
+const TOO_OLD: CommandError = CommandError::Text(
+    "ERR the replica runs a release of Simurgh before 0.5.0. Restart it with 0.5.0 or with the primary's release",
+);
 
 /// What a snapshot contains (`rdb-filter-only`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -65,10 +68,6 @@ pub struct ReplicaProfile {
     pub reads_eof: bool,
     /// It accepts a new id in `+CONTINUE`.
     pub reads_new_id: bool,
-    /// It accepts the stream's earlier ids at the end of the reply to PSYNC.
-    pub reads_ancestry: bool,
-    /// It reads the terms in the frames of a member's link.
-    pub reads_terms: bool,
     /// It wants no stream after the snapshot.
     pub snapshot_only: bool,
     /// What it wants in the snapshot.
@@ -98,9 +97,7 @@ impl ReplicaProfile {
                     self.is_redis_8 = true;
                 }
                 b"simurgh" => (self.reads_version_12, self.is_simurgh) = (true, true),
-                b"simurgh-ancestry" => self.reads_ancestry = true,
                 b"simurgh-marks" => self.reads_marks = true,
-                b"simurgh-terms" => self.reads_terms = true,
                 _ => {}
             },
             b"rdb-only" => match number()? {
@@ -152,10 +149,15 @@ impl ReplicaProfile {
         self.valkey_major.is_some()
     }
 
-    /// Whether it is a replica of ours from before 0.5, which runs the writes of Redis's modules by our rules.
+    /// Whether it accepts the stream's earlier ids at the end of the reply to PSYNC. A tool that takes a snapshot does not.
     #[must_use]
-    pub fn ignores_marks(&self) -> bool {
-        self.is_simurgh && !self.reads_marks && !self.snapshot_only && self.member.is_none()
+    pub fn reads_ancestry(&self) -> bool {
+        self.reads_marks
+    }
+
+    /// Refuses a replica of ours from before 0.5.0, which would misread the stream.
+    pub fn check_release(&self) -> Result<(), CommandError> {
+        if self.is_simurgh && !self.reads_marks && !self.snapshot_only { Err(TOO_OLD) } else { Ok(()) }
     }
 
     /// It was found to be such a server.

@@ -11,8 +11,6 @@ use crate::command::CommandSpec;
 pub struct DataType {
     /// The reply of TYPE. A type that is stored as a module's value has nine letters.
     pub name: &'static str,
-    /// The release that brought it. A group refuses its writes while a node may run an older release.
-    pub since: Release,
     /// The module in which Redis has it.
     pub module: Option<&'static Module>,
     /// The `group`s of its commands in `protocol/commands`.
@@ -37,20 +35,6 @@ impl DataType {
     pub fn of_command(spec: &CommandSpec) -> Option<&'static Self> {
         ALL.iter().copied().find(|row| row.command_groups.contains(&spec.docs.group))
     }
-}
-
-/// The releases that brought types, in order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "each variant is its number")]
-pub enum Release {
-    V0_1,
-    V0_3,
-    V0_4,
-}
-
-impl Release {
-    /// While a group is being upgraded, its primary writes only the types that this release has.
-    pub const OLDEST_PEER: Self = Self::V0_3;
 }
 
 /// A module of Redis whose commands are built in. Clients look for its name before they use them.

@@ -1,7 +1,7 @@
 //! The rows of the data types, and of the modules in which Redis has them.
 
 use super::Comparison::{Document, Fields, Numbers, Picked, Replies, Stored};
-use super::{DataType, Elements, Module, Release};
+use super::{DataType, Elements, Module};
 
 /// Declares a constant for each row, and the list of all, so that the list cannot lack a row.
 macro_rules! rows {
@@ -31,7 +31,6 @@ rows! {
     /// Strings, which also hold bitmaps and HyperLogLogs.
     pub const STRING = DataType {
         name: "string",
-        since: Release::V0_1,
         module: None,
         command_groups: &["string", "bitmap", "hyperloglog"],
         command_prefix: None,
@@ -42,7 +41,6 @@ rows! {
     /// Lists.
     pub const LIST = DataType {
         name: "list",
-        since: Release::V0_1,
         module: None,
         command_groups: &["list"],
         command_prefix: None,
@@ -53,7 +51,6 @@ rows! {
     /// Sets.
     pub const SET = DataType {
         name: "set",
-        since: Release::V0_1,
         module: None,
         command_groups: &["set"],
         command_prefix: None,
@@ -64,7 +61,6 @@ rows! {
     /// Sorted sets, which also hold places.
     pub const SORTED_SET = DataType {
         name: "zset",
-        since: Release::V0_1,
         module: None,
         command_groups: &["sorted-set", "geo"],
         command_prefix: None,
@@ -78,7 +74,6 @@ rows! {
     /// Hashes.
     pub const HASH = DataType {
         name: "hash",
-        since: Release::V0_1,
         module: None,
         command_groups: &["hash"],
         command_prefix: None,
@@ -89,7 +84,6 @@ rows! {
     /// Streams.
     pub const STREAM = DataType {
         name: "stream",
-        since: Release::V0_1,
         module: None,
         command_groups: &["stream"],
         command_prefix: None,
@@ -105,7 +99,6 @@ rows! {
     /// Arrays.
     pub const ARRAY = DataType {
         name: "array",
-        since: Release::V0_3,
         module: None,
         command_groups: &["array"],
         command_prefix: None,
@@ -119,7 +112,6 @@ rows! {
     /// Bloom filters.
     pub const BLOOM = DataType {
         name: "MBbloom--",
-        since: Release::V0_3,
         module: Some(BLOOM_MODULE),
         command_groups: &["bf"],
         command_prefix: Some("bf"),
@@ -130,7 +122,6 @@ rows! {
     /// Cuckoo filters.
     pub const CUCKOO = DataType {
         name: "MBbloomCF",
-        since: Release::V0_3,
         module: Some(BLOOM_MODULE),
         command_groups: &["cf"],
         command_prefix: Some("cf"),
@@ -144,7 +135,6 @@ rows! {
     /// Count-min sketches.
     pub const COUNT_MIN = DataType {
         name: "CMSk-TYPE",
-        since: Release::V0_3,
         module: Some(BLOOM_MODULE),
         command_groups: &["cms"],
         command_prefix: Some("cms"),
@@ -155,7 +145,6 @@ rows! {
     /// Top-k sketches.
     pub const TOP_K = DataType {
         name: "TopK-TYPE",
-        since: Release::V0_3,
         module: Some(BLOOM_MODULE),
         command_groups: &["topk"],
         command_prefix: Some("topk"),
@@ -170,7 +159,6 @@ rows! {
     /// T-digests.
     pub const TDIGEST = DataType {
         name: "TDIS-TYPE",
-        since: Release::V0_3,
         module: Some(BLOOM_MODULE),
         command_groups: &["tdigest"],
         command_prefix: Some("tdigest"),
@@ -186,7 +174,6 @@ rows! {
     /// The values of all plug-ins. TYPE shows the name that the plug-in has declared.
     pub const PLUGIN = DataType {
         name: "simurgh-p",
-        since: Release::V0_3,
         module: None,
         command_groups: &[],
         command_prefix: Some("plugin"),
@@ -197,7 +184,6 @@ rows! {
     /// JSON documents.
     pub const JSON = DataType {
         name: "ReJSON-RL",
-        since: Release::V0_4,
         module: Some(JSON_MODULE),
         command_groups: &["json"],
         command_prefix: Some("json"),
@@ -208,7 +194,6 @@ rows! {
     /// Dictionaries of suggestions. Indexes are not keys, so their commands take module and release from this row.
     pub const SUGGESTIONS = DataType {
         name: "trietype0",
-        since: Release::V0_4,
         module: Some(SEARCH_MODULE),
         command_groups: &["suggestion", "search"],
         command_prefix: Some("ft"),
@@ -219,7 +204,6 @@ rows! {
     /// Time series.
     pub const SERIES = DataType {
         name: "TSDB-TYPE",
-        since: Release::V0_4,
         module: Some(SERIES_MODULE),
         command_groups: &["timeseries"],
         command_prefix: Some("ts"),
@@ -235,7 +219,6 @@ rows! {
     /// Vector sets.
     pub const VECTOR_SET = DataType {
         name: "vectorset",
-        since: Release::V0_4,
         module: Some(VECTOR_MODULE),
         command_groups: &["vectorset"],
         command_prefix: None,

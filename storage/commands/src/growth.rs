@@ -62,7 +62,7 @@ pub(super) fn check_growth(
         return check_pending(cx, args, limit);
     }
     if let Some(mut end) = written_end(command, args) {
-        if cx.layout.tier.as_ref().is_some_and(|tier| tier.allows_format_12()) {
+        if cx.layout.tier.is_some() {
             // The string goes over to pages, where zeros take no room.
             end = args.from(2).map(|word| word.len() as u64).max().unwrap_or(0);
         }

@@ -36,9 +36,6 @@ pub trait Engine: Send + Sync {
         remove_records(self, range, bytes_max)
     }
 
-    /// While this is on, a folder of an earlier release stays readable for that release. Otherwise the next change may end that.
-    fn keep_older_format(&self, _keeps: bool) {}
-
     /// Begins to free the space of all records that were replaced or deleted, and returns at once. [`status`](Self::status)
     /// says when that has ended. An engine whose files cannot shrink does nothing.
     fn compact(&self) -> Result<()> {
@@ -110,11 +107,7 @@ fn later_starts(range: &KeyRange) -> impl Iterator<Item = KeyRange> {
 }
 
 /// A step of [`Engine::remove_range`] that deletes key by key.
-pub(crate) fn remove_records(
-    engine: &(impl Engine + ?Sized),
-    range: &KeyRange,
-    bytes_max: usize,
-) -> Result<Option<KeyRange>> {
+fn remove_records(engine: &(impl Engine + ?Sized), range: &KeyRange, bytes_max: usize) -> Result<Option<KeyRange>> {
     let found = engine.view()?.scan(range, bytes_max)?;
     let mut batch = BatchBuilder::default();
     for record in found.records {

@@ -1,12 +1,10 @@
 //! A group and a cluster of the previous release move to this build node by node, and back, while clients write.
 
 use super::nodes::{GroupNode, is_whole};
-use super::passwords::{ask_with, wait_for};
 use super::writer::ListWriter;
 use simurgh_cluster::group::VersionRange;
 use simurgh_protocol::HashSlot;
-use simurgh_tests::kit::{ask, assert_has, connect, run_background_job, text, tool, wait_for_info, wait_until};
-use simurgh_tests::resp::RespValue;
+use simurgh_tests::kit::{assert_has, connect, run_background_job, text, tool, wait_for_info, wait_until};
 use simurgh_tests::server::{Program, RELEASED};
 use std::time::Duration;
 
@@ -267,10 +265,7 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
     cluster.migrate(KEYS[0], 0, 1);
     cluster.migrate(KEYS[1], 1, 0);
     assert_eq!(cluster.ask_as_primary(0, &[&[b"TS.QUERYINDEX", b"a=b"]]), "");
-    // 0.3.0 has no search.
-    if cluster.nodes[0].field("group_protocol") != "3" {
-        cluster.query_both_groups();
-    }
+    cluster.query_both_groups();
 
     // Old nodes take over in the first group, and new nodes in the second.
     cluster.fail_over_from(0);
@@ -279,80 +274,4 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
 
     cluster.move_to(OURS, &[0, 1, 2, 3, 4, 5]);
     cluster.finish();
-}
-
-#[test]
-#[ignore = "needs the binary of 0.3.0"]
-fn beside_release_0_3_no_migration_begins_to_a_target_that_has_keys() {
-    let mut cluster = Deployment::of_previous_release(2, "--cluster-enabled yes --cluster-groups 2");
-    cluster.move_to(OURS, &[0, 1]);
-    let slot = HashSlot::of_key(b"f").index();
-    let answers = |node: usize, request: &str, reply: &str| {
-        wait_until(request, || {
-            cluster.make_primary(node);
-            try_ask(&cluster.nodes[node], request).contains(reply)
-        });
-    };
-    let [first, second] = [0, 1].map(|node| try_ask(&cluster.nodes[node], "CLUSTER MYID"));
-    answers(0, "SET f kept", "OK");
-    answers(1, &format!("CLUSTER SETSLOT {slot} NODE {second}"), "OK");
-
-    answers(0, &format!("CLUSTER MIGRATION IMPORT {slot} {slot}"), "has keys in these slots");
-    answers(1, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {first}"), "has keys in these slots");
-    assert_eq!(try_ask(&cluster.nodes[1], "CLUSTER GETSLOTMIGRATIONS"), "");
-}
-
-/// The DUMP payload of the key `k` after this command, on a node of this build that has just made a group of its own.
-fn payload_after(command: &str) -> Vec<u8> {
-    let node = GroupNode::start("alone", "");
-    assert_eq!(node.ask("GROUP CREATE"), "OK");
-    let mut client = connect(&node.server);
-    assert_eq!(ask(&mut client, command), "1");
-    let RespValue::Bulk(payload) = client.ask(&["DUMP", "k"]).unwrap() else { panic!("the key has no payload") };
-    payload
-}
-
-#[test]
-#[ignore = "needs the binary of 0.3.0"]
-fn beside_release_0_3_new_types_are_refused_until_the_upgrade_is_finished() {
-    let [vectors, filter] = ["VADD k VALUES 1 1 e", "BF.ADD k e"].map(payload_after);
-    let add: &[&[u8]] = &[b"VADD", b"v", b"VALUES", b"1", b"1", b"e"];
-    let script: &[&[u8]] = &[b"EVAL", b"return redis.call('VADD', KEYS[1], 'VALUES', 1, 1, 'f')", b"1", b"v"];
-    let restore: &[&[u8]] = &[b"RESTORE", b"copy", b"0", &vectors, b"REPLACE"];
-
-    let mut group = Deployment::of_previous_release(1, "");
-    group.move_to(OURS, &[0]);
-    for requests in [&[add][..], &[script], &[restore], &[&[b"MULTI"], add]] {
-        assert_has(&group.ask_as_primary(0, requests), "Finish the upgrade");
-    }
-    assert_has(&group.ask_as_primary(0, &[&[b"MULTI"], add, &[b"EXEC"]]), "EXECABORT");
-    assert_eq!(group.ask_as_primary(0, &[&[b"VCARD", b"v"]]), "0");
-    assert_eq!(group.ask_as_primary(0, &[&[b"RESTORE", b"filter", b"0", &filter, b"REPLACE"]]), "OK");
-
-    group.move_to(OURS, &[1, 2]);
-    assert_has(&group.ask_as_primary(0, &[add]), "Finish the upgrade");
-    group.finish_upgrade();
-    group.nodes[0].wait_for("group_protocol", "7");
-    assert_eq!(group.ask_as_primary(0, &[add, script, &[b"VCARD", b"v"]]), "2");
-    assert_eq!(group.ask_as_primary(0, &[restore]), "OK");
-    group.finish();
-}
-
-#[test]
-#[ignore = "needs the binary of 0.3.0"]
-fn a_group_of_release_0_3_with_a_password_moves_node_by_node() {
-    let mut a = GroupNode::start_program(RELEASED, "a", "--requirepass word");
-    assert_eq!(ask_with(&a, "word", "GROUP CREATE"), "OK");
-    let options = format!("--requirepass word --group-arbiter yes --group-peers {}@{}", a.server.address, a.group_port);
-    let mut b = GroupNode::start_program(RELEASED, "b", &options);
-    wait_for(&b, "word", &["group_state:ok"]);
-    for node in [&mut b, &mut a] {
-        node.server.kill();
-        node.server.program = Program::Ours;
-        node.server.launch().unwrap();
-        wait_for(node, "word", &["group_state:ok", "group_protocol:3"]);
-    }
-    wait_until("a runs this build", || ask_with(&b, "word", "GROUP STATUS").contains("The upgrade is open"));
-    assert_eq!(ask_with(&b, "word", "GROUP FINISH-UPGRADE"), "OK");
-    wait_for(&b, "word", &["group_state:ok", "group_protocol:7"]);
 }

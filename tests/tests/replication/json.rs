@@ -1,8 +1,7 @@
 //! JSON documents travel between this server and Redis, and stay exact on replicas and in replay.
 
 use super::group::Peer;
-use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask_ok, assert_has, connect, run_background_job};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, run_background_job};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::our_tool;
 
@@ -156,28 +155,17 @@ fn a_replica_waits_for_a_primary_that_does_not_tell_its_modules() {
     assert_eq!(replica.ask("JSON.GET emptied"), "[]");
 }
 
-/// Asks for the stream as release 0.4 does. Returns the first word of the reply.
-fn attach_old_replica(peer: &mut Peer) -> (TestClient, String) {
-    let mut client = connect(&peer.server);
-    ask_ok(&mut client, "REPLCONF capa psync2 capa simurgh");
-    let next = peer.info("master_repl_offset").parse::<u64>().unwrap() + 1;
-    let reply = ask_ok(&mut client, &format!("PSYNC {} {next}", peer.info("master_replid")));
-    (client, reply.split(' ').next().unwrap().to_owned())
-}
-
 #[test]
-fn a_marked_write_reaches_no_replica_that_would_ignore_the_mark() {
+fn a_replica_that_would_ignore_marks_is_told_how_to_upgrade() {
     let mut primary = Peer::ours("");
-    let mut replica = primary.replica("");
-    let (old, reply) = attach_old_replica(&mut replica);
-    assert_eq!(reply, "CONTINUE");
-    run(&mut primary, "JSON.SET own $ 1");
-    replica.catch_up(&mut primary);
-    run(&mut primary, "CONFIG SET import-mode yes; CLIENT IMPORT-SOURCE ON; jsoN.SET theirs $ 1");
-    replica.wait_for_refusal("by other rules");
-    drop(old);
-    replica.assert_copy_of(&mut primary);
-    assert_eq!(attach_old_replica(&mut replica).1, "FULLRESYNC");
+    let mut old = connect(&primary.server);
+    // This is all that release 0.4.0 announces.
+    ask_ok(&mut old, "REPLCONF capa eof capa psync2 capa simurgh capa simurgh-ancestry");
+    let next = primary.info("master_repl_offset").parse::<u64>().unwrap() + 1;
+    for request in ["PSYNC ? -1".to_owned(), format!("PSYNC {} {next}", primary.info("master_replid"))] {
+        assert_has(&ask(&mut old, &request), "before 0.5.0. Restart it with 0.5.0");
+    }
+    assert_eq!(primary.info("connected_slaves"), "0");
 }
 
 #[test]

@@ -1,8 +1,6 @@
 //! CLUSTER SYNCSLOTS, which the source of a migration sends to the target's primary.
 
-use super::slots::parse_ranges;
 use super::view;
-use simurgh_cluster::SlotSet;
 use simurgh_cluster::migration::MARK_REPLY;
 use simurgh_kernel::sim_hooks;
 use simurgh_node::client::Client;
@@ -22,7 +20,7 @@ const NOT_READY: CommandError = CommandError::Text("TRYAGAIN this node is not re
 const HAS_KEYS: CommandError =
     CommandError::Text("ERR the target has keys in these slots. `simurgh cluster recover` moves them to their owner");
 
-/// CLUSTER SYNCSLOTS BEGIN cluster migration | MARK \[LAST\] | VACANT first last \[first last ...\].
+/// CLUSTER SYNCSLOTS BEGIN cluster migration | MARK \[LAST\].
 pub fn sync_slots(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
     let number = |index| args.get(index).and_then(parse_i64).and_then(|number| u64::try_from(number).ok());
@@ -32,26 +30,8 @@ pub fn sync_slots(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
         (5, Some(cluster), Some(number)) if args.is(2, "BEGIN") && client.session.import.is_none() => {
             begin(client, cluster, number, shards)
         }
-        (5.., ..) if args.is(2, "VACANT") && args.len() % 2 == 1 => {
-            check_vacant(client, &parse_ranges(args, 3..args.len())?, shards)
-        }
         _ => Err(CommandError::Syntax),
     }
-}
-
-/// Leftovers of an earlier migration do not count, because they are deleted before the next one.
-fn check_vacant(client: &mut Client, slots: &SlotSet, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (routes, store) = (client.node.slots.routes().ok_or(NOT_READY)?, &client.node.store);
-    let has_older_map = routes.group().is_some_and(|group| !group.slots.intersection(slots).is_empty());
-    if has_older_map || store.is_unloaded() {
-        return Err(NOT_READY);
-    }
-    let hidden = routes.assignment.map.hidden_slots(routes.assignment.group);
-    if keys_in(&store.layout, shards, &slots.without(&hidden)) > 0 {
-        return Err(HAS_KEYS);
-    }
-    client.reply.ok();
-    Ok(())
 }
 
 fn flushes(client: &Client, shards: &mut dyn Shards) -> u64 {

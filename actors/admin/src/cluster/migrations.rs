@@ -2,7 +2,7 @@
 
 use super::slots::parse_ranges;
 use super::{change_map, map_of, view};
-use crate::group::{order_by_task, order_with_reply};
+use crate::group::order_with_reply;
 use crate::order_reply::OrderReply;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, GroupView, MapChange, Migration, MigrationState, Order, cluster_id};
@@ -10,7 +10,6 @@ use simurgh_node::client::Client;
 use simurgh_node::replies::{number_field, text_field};
 use simurgh_protocol::Reply;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_replication::check_vacancy;
 use simurgh_storage::Shards;
 use simurgh_store::routes::ExportProgress;
 
@@ -104,32 +103,7 @@ pub fn migrate_slots(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Sha
         changes.push(MapChange::BeginMigration { slots, to });
         index = end + 2;
     }
-    if view.version.notes_acceptance() {
-        change_map(client, changes)
-    } else {
-        begin_if_vacant(client, &view, changes, OrderReply::Ok)
-    }
-}
-
-/// Begins migrations once their targets have said that they have no keys in the slots.
-fn begin_if_vacant(
-    client: &mut Client,
-    view: &GroupView,
-    changes: Vec<MapChange>,
-    reply: OrderReply,
-) -> Result<(), CommandError> {
-    let next_map = map_of(view)?.changed_by(view.map_index + 1, view.own_id, &changes);
-    next_map.map_err(|why| CommandError::Owned(format!("ERR {why}")))?;
-    let node = client.node.clone();
-    let order = async move {
-        for change in &changes {
-            if let MapChange::BeginMigration { slots, to } = change {
-                check_vacancy(&node, *to, slots).await?;
-            }
-        }
-        node.group.order(Order::Change(changes)).await.map_err(|_| "the node stops")?
-    };
-    order_by_task(client, order, reply)
+    change_map(client, changes)
 }
 
 /// CLUSTER GETSLOTMIGRATIONS.
@@ -235,11 +209,7 @@ fn import(client: &mut Client, view: &GroupView, args: &Args<'_>) -> Result<(), 
     }
     let slots = parse_ranges(args, 3..args.len())?;
     let changes = vec![MapChange::BeginMigration { slots: slots.clone(), to: view.own_id }];
-    if view.version.notes_acceptance() {
-        order_with_reply(client, Order::Change(changes), name_reply(slots))
-    } else {
-        begin_if_vacant(client, view, changes, name_reply(slots))
-    }
+    order_with_reply(client, Order::Change(changes), name_reply(slots))
 }
 
 /// The name of the newest migration of these slots to this node's group.

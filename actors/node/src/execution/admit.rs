@@ -11,7 +11,6 @@ use crate::client::session::{ImportSession, Session};
 use crate::client::state::{MemoryHeadroom, ScriptRules, ScriptState};
 use crate::client::transaction::Transaction;
 use crate::execution::cases::SpecialCases;
-use crate::execution::mixed_group::check_old_peers;
 use crate::execution::permission::check_permission;
 use crate::execution::redirect::{awaits_failover, check_redirect};
 use crate::execution::refusal::Refusal;
@@ -130,9 +129,6 @@ impl<'a> Admission<'a> {
         let role_may_refuse = cases.contains(SpecialCases::ROLE) && !is_unhindered_primary(self.session);
         if role_may_refuse && self.begins_to_write(command) {
             check_role(self.session)?;
-        }
-        if cases.contains(SpecialCases::OLD_PEERS) {
-            check_old_peers(self.session, command, args)?;
         }
         if for_request(SpecialCases::SUBSCRIBED) {
             self.check_subscriber(command)?;

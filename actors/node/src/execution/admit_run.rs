@@ -19,8 +19,7 @@ use simurgh_protocol::{ShardSet, planted};
 use simurgh_store::shard::hold::ShardHold;
 
 /// Cases that matter to `admit` alone. With these, a request that is admitted still takes the short path.
-const ADMISSION_ONLY: SpecialCases =
-    SpecialCases::SUBSCRIBED.union(SpecialCases::RESTRICTED).union(SpecialCases::OLD_PEERS).union(SpecialCases::ROLE);
+const ADMISSION_ONLY: SpecialCases = SpecialCases::SUBSCRIBED.union(SpecialCases::RESTRICTED).union(SpecialCases::ROLE);
 
 /// The next requests, as far as the plain ones among them are admitted.
 #[inline]
@@ -117,7 +116,6 @@ impl<'a> RunAdmission<'_, 'a> {
     #[inline]
     fn admit_by_slots(&self, router: &Router<'_>, requests: &'a [Prepared], held: ShardSet) -> &'a [Prepared] {
         match &self.client.session.import {
-            _ if self.cases.contains(SpecialCases::OLD_PEERS) => &[],
             Some(import) => import.plainly_covered(&Admission::of(self.client), requests, held),
             None if self.cases == SpecialCases::ROLE => router.plainly_served(requests, held),
             None => &[],

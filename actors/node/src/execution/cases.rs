@@ -30,8 +30,6 @@ bitflags::bitflags! {
         const NOTED_WRITES = 1 << 11;
         /// The node has a storage engine.
         const ENGINE = 1 << 12;
-        /// The node's group may have nodes of a release without the new types.
-        const OLD_PEERS = 1 << 19;
         /// The user lacks some permission.
         const RESTRICTED = 1 << 20;
         /// The user has limits, the node keeps an audit trail, or HOTKEYS is tracking.
@@ -52,7 +50,6 @@ impl Admission<'_> {
         cases.set(SpecialCases::OUT_OF_MEMORY, self.room == MemoryHeadroom::None);
         cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.snapshots.save_failed());
         cases.set(SpecialCases::ROLE, has_role_rules(session));
-        cases.set(SpecialCases::OLD_PEERS, store.replication.has_old_peers());
         cases.set(SpecialCases::SUBSCRIBED, session.is_subscriber);
         cases.set(SpecialCases::LOADING, store.loading.is_loading());
         cases.set(SpecialCases::MONITORED, session.node.observers.monitors.has_any());

@@ -32,7 +32,6 @@ mod hold;
 mod hot_keys;
 mod local_expiry;
 mod long_command;
-mod mixed_group;
 mod owed_turns;
 mod partners;
 pub mod permission;

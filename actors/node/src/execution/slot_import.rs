@@ -4,7 +4,6 @@ use crate::client::incoming::Prepared;
 use crate::client::session::{ImportSession, Session};
 use crate::client::state::MemoryHeadroom;
 use crate::execution::admit::Admission;
-use crate::execution::mixed_group::check_old_peers;
 use crate::execution::residence::Residence;
 use crate::execution::role_rules::check_role;
 use crate::execution::routing::add_keys;
@@ -61,7 +60,6 @@ impl ImportSession {
         args: &Args<'_>,
     ) -> Result<(), CommandError> {
         self.check_running(admission)?;
-        check_old_peers(admission.session, command, args)?;
         if command.spec().other_databases == OtherDatabases::Selects {
             let databases =
                 admission.session.live.config.cluster.as_ref().map_or(0, |cluster| i64::from(cluster.databases));

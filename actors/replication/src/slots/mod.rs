@@ -7,7 +7,6 @@
 //! | `target_link` | its connection to the target |
 //! | `purge` | deletes the keys of slots that have left, or that have not arrived |
 //! | `strays` | spares keys that were there before a migration |
-//! | `vacancy` | asks a target for such keys first |
 //! | `last_slot` | lets a group that has given away its last slot join the taker |
 //! | `libraries` | loads the function libraries that all groups share |
 //!
@@ -20,9 +19,6 @@ mod libraries;
 mod purge;
 mod strays;
 mod target_link;
-mod vacancy;
-
-pub use vacancy::check_vacancy;
 
 use crate::role::urgent_hold::hold_for_group;
 use simurgh_cluster::group::SlotAssignment;

@@ -47,5 +47,5 @@ fn candidates(node: &Node, known: &SlotSet, before: &Routes, now: &Routes) -> Sl
 /// strays while its map is older than its data.
 fn proven_empty(before: &Routes, now: &Routes) -> SlotSet {
     let copied = |routes: &Routes| routes.assignment.map.copied_slots(routes.assignment.group);
-    if before.assignment.notes_acceptance { copied(now).without(&copied(before)) } else { SlotSet::default() }
+    copied(now).without(&copied(before))
 }

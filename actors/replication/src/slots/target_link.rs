@@ -81,7 +81,7 @@ async fn send_libraries(node: &Node, socket: &mut NetStream) -> Result<(), LinkE
     Ok(())
 }
 
-pub(super) fn expect_ok(line: &[u8]) -> Result<(), String> {
+fn expect_ok(line: &[u8]) -> Result<(), String> {
     if line == b"+OK" { Ok(()) } else { Err(refused(&String::from_utf8_lossy(line.get(1..).unwrap_or_default()))) }
 }
 

@@ -116,9 +116,7 @@ impl Coordinator {
         let slots = slots_of(definition).intersection(&map.assigned_slots());
         let is_spread = !map.groups.values().any(|it| it.open.is_empty() && slots.without(&it.slots).is_empty());
         let groups = map.groups.values().filter(|it| !it.slots.intersection(&slots).is_empty()).count();
-        // A node that is alone speaks its oldest version, but asks nobody else.
-        let has_portions = map.nodes.len() == 1 || node.group.view().is_some_and(|view| view.version.has_portions());
-        let request = if has_portions || cursor.is_some() { request.in_portions(groups, cursor) } else { request };
+        let request = request.in_portions(groups, cursor);
         Ok(Reading { request, catalog, slots, part_bytes_max: offer(bytes_max, groups), is_spread })
     }
 

@@ -22,7 +22,7 @@ use simurgh_storage::{Shards, effort};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The option, right after the range, that lets a group reduce its samples. An older node skips it, and sends them all.
+/// The option, right after the range, that lets a group reduce its samples.
 const REDUCED: &[u8] = b"_REDUCED";
 const REDUCED_AT: usize = 3;
 
@@ -60,13 +60,8 @@ impl Coordinator {
                     words.insert(REDUCED_AT, REDUCED);
                 }
                 words.insert(0, &question);
-                match ask_primary(node, Some(self.core), group, ("TS._PART", &words)).await {
-                    // A release without the command has no series either.
-                    Err(reason) if reason.contains("ERR unknown command") && node.store.replication.has_old_peers() => {
-                        Ok(Response::Served(share.slots, None))
-                    }
-                    reply => Ok(wire::decode(&reply?)?),
-                }
+                let reply = ask_primary(node, Some(self.core), group, ("TS._PART", &words)).await?;
+                Ok(wire::decode(&reply)?)
             })
         };
         Ok(gather(node, slots, false, &ask).await?.ok_or(CommandError::ClusterDown)?)

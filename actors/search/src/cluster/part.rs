@@ -25,7 +25,7 @@ pub(crate) enum Round {
     Counting,
     /// Its hits, scored by these counts.
     Finding(Option<Statistics>),
-    /// Only this portion of them. 0.4.0 lacks this round.
+    /// Only this portion of them.
     FindingPortion(Option<Statistics>, Portion),
 }
 

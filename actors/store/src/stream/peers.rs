@@ -70,8 +70,6 @@ pub struct AttachedReplica {
     pub is_member: bool,
     /// It is Redis or Valkey.
     pub is_foreign: bool,
-    /// It runs another server's writes by our rules.
-    pub ignores_marks: bool,
     /// Its link has ended before a command that it lacks, so it cannot continue from there.
     pub needs_full_sync: bool,
     /// It cannot hold the search indexes that this node has.
@@ -241,8 +239,6 @@ pub struct Replication {
     applying_epoch: AtomicU64,
     /// A snapshot has replaced the data, and the append-only file does not hold it yet.
     pub(crate) awaits_base: AtomicBool,
-    has_old_peers: AtomicBool,
-    has_marked_writes: AtomicBool,
     /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
     is_flushed: AtomicBool,
     /// A member has dropped its data from memory. Its files and its stream are as before.
@@ -316,25 +312,9 @@ impl Replication {
         self.peers.lock().slowest_member = Some(LogEnd::default());
     }
 
-    /// Learns what the other nodes of the group can apply, and how much of the log they need.
+    /// Learns how much of the log the other nodes of the group need.
     pub fn note_group(&self, view: &GroupView) {
-        self.has_old_peers.store(view.map.is_some() && !view.version.has_new_types(), Ordering::Relaxed);
         self.peers.lock().slowest_member = view.shortest_log();
-    }
-
-    /// Whether the version that this node's group speaks lacks the new types, so that a node may be unable to apply them.
-    #[inline]
-    pub fn has_old_peers(&self) -> bool {
-        self.has_old_peers.load(Ordering::Relaxed)
-    }
-
-    /// Notes that the stream or the log has a write that runs by another server's rules.
-    pub fn note_marked_write(&self) {
-        self.has_marked_writes.store(true, Ordering::SeqCst);
-    }
-
-    pub fn has_marked_writes(&self) -> bool {
-        self.has_marked_writes.load(Ordering::SeqCst)
     }
 
     /// The data has come from another process, and no append-only file holds it.

@@ -222,8 +222,6 @@ pub struct SlotAssignment {
     pub map: Arc<ClusterMap>,
     /// The node's group.
     pub group: GroupId,
-    /// The map notes whether a target has accepted a migration, as it does from version 4 of the protocol on.
-    pub notes_acceptance: bool,
     /// Some slot has no primary, and the cluster requires that all have.
     pub is_cluster_down: bool,
     /// The node's copy may lack keys of slots that have arrived.

@@ -7,7 +7,6 @@ use super::{GroupAction, SlotAssignment};
 use crate::group::condition::Hindrance;
 use crate::group::map::{ClusterMap, GroupRecord, majority_of};
 use crate::group::names::{GroupId, NodeId};
-use crate::group::versions::ProtocolVersion;
 use simurgh_protocol::HashSlot;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -61,9 +60,8 @@ impl Routes {
         let is_behind = local.membership.record().is_some_and(|group| local.synced_end() < group.arrived);
         let news = (self.is_cluster_down(local), is_behind);
         if self.told.replace(news) != Some(news) || is_new {
-            let (notes_acceptance, is_cluster_down) = (local.version_in_force() >= ProtocolVersion::V4, news.0);
-            let assigned =
-                |((_, map), group)| SlotAssignment { map, group, notes_acceptance, is_cluster_down, is_behind };
+            let is_cluster_down = news.0;
+            let assigned = |((_, map), group)| SlotAssignment { map, group, is_cluster_down, is_behind };
             outbox.push(GroupAction::Route(self.map.clone().zip(local.membership.group()).map(assigned)));
         }
     }

@@ -14,7 +14,7 @@ const MARKER: &str = "SIMURGH-ENGINE";
 /// What the records may use, by the numbers of `docs/contributors/file-format.md`. The root begins with this byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EngineFormat {
-    /// Neither pages nor values that lie apart.
+    /// Neither pages nor values that lie apart. It is only read.
     Six = 1,
     Eight = 2,
     /// Strings in pages, and sorted sets with leftovers.
@@ -115,10 +115,8 @@ impl Root {
         }
         write_bytes(&mut out, &self.manifest.format());
         write_bytes(&mut out, &self.header);
-        if format > EngineFormat::Six {
-            write_spacers(batch);
-            batch.put(keys::ROOT_COPY, out.clone());
-        }
+        write_spacers(batch);
+        batch.put(keys::ROOT_COPY, out.clone());
         batch.put(keys::ROOT, out);
     }
 }

@@ -140,9 +140,7 @@ impl ColdKeys {
     fn encode_whole(&mut self, head: Head<'_>, value: Cow<'_, [u8]>, entry: EntryRef<'_>) -> EncodedKey {
         let part_bytes = Knob::ValuePart.or(PART_BYTES);
         if value.len() < part_bytes {
-            let head = Head { value: &value, ..head };
-            let is_inline = self.tier.keeps_format_6.load(Relaxed);
-            return if is_inline { EncodedKey::new(&head, Vec::new()) } else { EncodedKey::with_value(&head) };
+            return EncodedKey::with_value(&Head { value: &value, ..head });
         }
         let value = Bytes::from(value.into_owned());
         let new_parts: Vec<Bytes> = value.chunks(part_bytes).map(|part| value.slice_ref(part)).collect();

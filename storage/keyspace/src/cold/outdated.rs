@@ -55,7 +55,7 @@ impl Database {
             Ok(()) => self.replace_by_lost_stub(key),
         }
         if let Some(cold) = &mut self.cold {
-            // An earlier release would ignore the mark, and serve the outdated value.
+            // The mark belongs to format 12.
             cold.tier.uses_format_12.store(true, Relaxed);
             cold.note_outdated(key.bytes);
         }

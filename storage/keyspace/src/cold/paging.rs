@@ -79,7 +79,6 @@ impl Tier {
 
     fn paged_bytes_min(&self) -> usize {
         match Knob::ValuePart.or(PART_BYTES) {
-            _ if self.keeps_format_6.load(Relaxed) => usize::MAX,
             _ if self.limits().has_smallest_pages => 0,
             PART_BYTES => PAGED_BYTES_MIN,
             small => 2 * small,
@@ -114,10 +113,6 @@ impl PageSource for Tier {
             0 => u64::MAX,
             max => max.max(REFUSED_BYTES_MIN),
         }
-    }
-
-    fn allows_leftovers(&self) -> bool {
-        self.allows_format_12()
     }
 
     fn note_leftovers(&self, is_due: bool) {
@@ -287,7 +282,7 @@ impl Database {
             }
             (None, None) => false,
         };
-        if !is_due || !cold.tier.allows_format_12() {
+        if !is_due {
             return None;
         }
         cold.tier.uses_format_12.store(true, Relaxed);

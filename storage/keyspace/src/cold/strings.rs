@@ -36,7 +36,7 @@ impl Tier {
             let small = Knob::ValuePart.or(PART_BYTES).saturating_mul(2);
             (length >= small || self.limits().has_smallest_pages) && !text.with_part(0..4, |it| it == HYPERLOGLOG_MAGIC)
         };
-        length >= PAGED_BYTES_MIN && self.allows_format_12() && (length >= PART_BYTES || is_long_in_tests())
+        length >= PAGED_BYTES_MIN && (length >= PART_BYTES || is_long_in_tests())
     }
 }
 

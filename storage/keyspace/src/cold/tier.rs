@@ -5,6 +5,7 @@ use super::values::JournalReplay;
 use crate::key_sizes::{Bin, KeySizes};
 use simurgh_engines::View;
 use simurgh_formats::engine::keys::FIRST_SPACE;
+use simurgh_formats::engine::root::EngineFormat;
 use simurgh_protocol::config::Packing;
 use simurgh_values::paged::Cuts;
 use simurgh_values::primitives::key_hash::KeyHasher;
@@ -54,13 +55,7 @@ pub struct Tier {
     pinned_bytes: AtomicU64,
     largest_bytes: AtomicU64,
     written_bytes: AtomicU64,
-    /// No collection goes over to pages, and no value lies apart, so that 0.3.0 can read the records.
-    pub keeps_format_6: AtomicBool,
-    /// No string goes over to pages, and no sorted set gets leftovers, so that 0.4.0 can read the records.
-    pub keeps_format_8: AtomicBool,
-    /// The same until the old process of an upgrade has gone.
-    pub is_on_probation: AtomicBool,
-    /// Some value has, or has had, one of those two forms.
+    /// Some value has, or has had, a form that came with format 12, such as a string in pages.
     pub uses_format_12: AtomicBool,
     /// Some sorted set may need a sweep.
     pub has_leftovers_due: AtomicBool,
@@ -106,9 +101,6 @@ impl Tier {
             pinned_bytes: AtomicU64::new(0),
             largest_bytes: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
-            keeps_format_6: AtomicBool::new(false),
-            keeps_format_8: AtomicBool::new(false),
-            is_on_probation: AtomicBool::new(false),
             uses_format_12: AtomicBool::new(false),
             has_leftovers_due: AtomicBool::new(false),
             unread_keys: AtomicU64::new(0),
@@ -146,11 +138,10 @@ impl Tier {
         *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(limits);
     }
 
-    /// Whether no upgrade is open that may go back to 0.4.0 or earlier. A folder that has the format already cannot go back anyway.
+    /// The format of the next batch, once its changes are encoded.
     #[must_use]
-    pub fn allows_format_12(&self) -> bool {
-        let reasons = [&self.keeps_format_6, &self.keeps_format_8, &self.is_on_probation];
-        self.uses_format_12.load(Relaxed) || !reasons.iter().any(|reason| reason.load(Relaxed))
+    pub fn format(&self) -> EngineFormat {
+        if self.uses_format_12.load(Relaxed) { EngineFormat::Twelve } else { EngineFormat::Eight }
     }
 
     /// A number that nothing else in the engine has.

@@ -137,8 +137,6 @@ pub trait PageSource: Send + Sync {
     fn is_too_large_to_keep(&self, bytes: u64) -> bool;
     /// The most bytes of pages that one command may load.
     fn loaded_bytes_max(&self) -> u64;
-    /// Whether a sorted set may have leftovers, which 0.4.0 cannot read.
-    fn allows_leftovers(&self) -> bool;
     /// A sorted set has leftovers. If it `is_due`, they should be swept.
     fn note_leftovers(&self, is_due: bool);
     fn sizes(&self) -> PageSizes;

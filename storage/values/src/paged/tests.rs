@@ -60,10 +60,6 @@ impl PageSource for Disk {
         u64::MAX
     }
 
-    fn allows_leftovers(&self) -> bool {
-        true
-    }
-
     fn note_leftovers(&self, _: bool) {}
 
     fn sizes(&self) -> PageSizes {

@@ -57,7 +57,7 @@ pub(crate) fn copy_members(tree: &PageTree, source: &Arc<dyn PageSource>) -> Pag
 /// Whether removing these ranks leaves their names behind.
 pub(super) fn are_left_by(tree: &PageTree, ranks: &Range<usize>) -> bool {
     let loaded_bytes = (ranks.len() as u64).saturating_mul(PageSizes::USUAL.leaf_bytes as u64);
-    ranks.len() > 1 && tree.should_not_keep(loaded_bytes) && tree.source().allows_leftovers()
+    ranks.len() > 1 && tree.should_not_keep(loaded_bytes)
 }
 
 /// Removes the records by score of these ranks, and makes their names leftovers.

@@ -117,7 +117,7 @@ impl DiskSpace {
             || (is_sparse && (self.has_swept || is_first));
         let is_pressing =
             engine.is_disk_short() && now_ns - self.compacted.0 > SHORT_REST_NS && written_bytes != self.compacted.1;
-        let is_settled = engine.state.lock().is_settled() && !self.status.is_compacting && !engine.has_older_format();
+        let is_settled = engine.state.lock().is_settled() && !self.status.is_compacting;
         let is_storing = store.snapshots.status().checkpoint.is_some();
         if !is_settled || is_storing || !(has_shrunk || is_pressing || engine.wants_compaction.load(Relaxed)) {
             return;

@@ -3,7 +3,6 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `opening` | opens the engine, and completes a checkpoint that a crash has interrupted |
-//! | `older_format` | keeps a folder of an earlier release readable for it while an upgrade may roll back |
 //! | `closing` | releases it for an upgrade |
 //! | `writer` | the one way by which batches reach the engine |
 //! | `checkpointer` | the actor that stores the changed keys, and deletes dead spaces |
@@ -29,7 +28,6 @@ mod grace;
 mod leftovers;
 mod loads;
 mod old_snapshot;
-mod older_format;
 mod opening;
 mod pace;
 mod quotas;
@@ -81,7 +79,6 @@ pub struct StorageEngine {
     fetched_key_bytes: AtomicU64,
     /// How many [`ExactCounts`] live.
     exact_counters: Arc<AtomicU64>,
-    has_older_format: AtomicBool,
     /// COMPACT has been sent, and the compaction has not begun.
     wants_compaction: AtomicBool,
     /// The disk has less room than the reserve.

@@ -64,7 +64,6 @@ impl OpenedEngine {
             prefix_sums: Lock::default(),
             fetched_key_bytes: 0.into(),
             exact_counters: Arc::default(),
-            has_older_format: (self.format == Some(EngineFormat::Six)).into(),
             wants_compaction: false.into(),
             is_disk_short: false.into(),
             losses: Default::default(),

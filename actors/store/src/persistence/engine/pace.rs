@@ -214,7 +214,7 @@ impl StorageEngine {
         let is_asked = is_wanted || state.rewrite_scheduled || store.log.stage().lacks_base();
         let is_useful = lacks_root
             || is_needed
-            || (is_time && !self.keeps_older_format(store))
+            || is_time
             || store.files.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
             || self.is_behind(&live.config)
             || reaches(backlog, &live.config, cache, 1);

@@ -36,7 +36,6 @@ pub(crate) async fn spill(store: &Store, engine: &StorageEngine, shards: &mut Ve
         while !shard.collect_changes(usize::MAX, &mut changes) {}
     }
     let mut writer = engine.writer.lock().await;
-    engine.leave_older_format(store);
     let stored = writer.store(engine, vec![changes], None).await?;
     writer.publish(engine, stored);
     let has_limit = store.configuration.current().config.max_memory_bytes > 0;
@@ -51,13 +50,11 @@ pub(crate) async fn spill(store: &Store, engine: &StorageEngine, shards: &mut Ve
 
 /// Stores the records of a huge collection as the next of its runs.
 pub(crate) async fn spill_run(
-    store: &Store,
     engine: &StorageEngine,
     runs: StoredRuns,
     records: UnsortedRecords,
 ) -> Result<StoredRuns, Error> {
     let mut writer = engine.writer.lock().await;
-    engine.leave_older_format(store);
     let (stored, runs) = writer.store_run(engine, runs, records).await?;
     writer.publish(engine, stored);
     Ok(runs)

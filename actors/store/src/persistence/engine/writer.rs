@@ -63,7 +63,7 @@ impl EngineWriter {
         root: Option<Arc<Root>>,
     ) -> Result<StoredBatch, Error> {
         // The changes are encoded by now, so none has a newer format than this.
-        let format = engine.format();
+        let format = engine.tier.format();
         let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
         let growth = PrefixSums::new(engine.prefix_sums.lock().prefixes());
         let build = move || {

@@ -274,8 +274,8 @@ impl<'a> Loader<'a> {
         if self.context.live.config.rdb_any_version {
             reader.take_any_version();
         }
-        let (paged, tier) = (self.paged_bytes_min(), self.context.layout.tier.as_ref());
-        let has_strings_and_series = paged.is_some() && tier.is_some_and(|tier| tier.allows_format_12());
+        let paged = self.paged_bytes_min();
+        let has_strings_and_series = paged.is_some() && self.context.layout.tier.is_some();
         reader.slice_values(Slicing { whole_bytes_max: paged.unwrap_or(WHOLE_BYTES_MAX), has_strings_and_series });
         Ok(reader)
     }
@@ -407,7 +407,6 @@ impl<'a> Loader<'a> {
         let marked = needs_mark.then(|| self.author.mark(args));
         let args = &marked.as_ref().map_or(*args, |(bytes, ranges)| Args::new(bytes, ranges));
         if Author::is_marked(args.at(0)) {
-            self.store.replication.note_marked_write();
             self.appended.note_mark(offset);
         }
         let failure = if check_arity(command.spec(), args.len()).is_err() {

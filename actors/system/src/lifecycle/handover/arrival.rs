@@ -163,7 +163,6 @@ impl Running {
     pub fn end_mirror(&self) {
         self.node.store.stream.set_mirror(None, 0);
         self.node.configuration.set_mirror(None);
-        self.node.store.engine.iter().for_each(|engine| engine.set_probation(false));
     }
 
     /// Ready when every core runs tasks, every shard can be held, and the append-only file has taken its records.

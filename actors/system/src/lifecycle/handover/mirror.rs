@@ -42,11 +42,6 @@ impl SettingsMirror for RecordMirror {
     fn settings(&self, settings: &ConfigValues) {
         self.sink.put(settings_record(settings));
     }
-
-    /// No release knows this record, so the old process ends the probation.
-    fn format_changes(&self) {
-        self.sink.put(record("newer-format", []));
-    }
 }
 
 impl StreamMirror for RecordMirror {

@@ -41,7 +41,6 @@ impl NodeImage {
         let mut starting = StartingNode::new(options, Some(&self.store), engine)?;
         let node = starting.node.clone();
         node.store.pause.raise_fence(WriteFence::Upgrade);
-        node.store.engine.iter().for_each(|engine| engine.set_probation(sink.is_some()));
         let loaded = load_at_start(&node.store, &starting.config).await.map_err(StartError::from);
         node.store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
         let aof = match loaded.and_then(|aof| starting.listen(Vec::new()).map(|()| aof)) {

@@ -1,19 +1,16 @@
 //! The folders of formats 6 and 7, in which fjall's own database kept the list of tables.
 //!
-//! Such a folder stays as it is until the first change, so that an upgrade can still be rolled back. While a group's upgrade is open,
-//! changes go to that list too.
+//! That list is only read. The first change replaces it by ours.
 
 use super::list::{self, TableList};
-use super::version::Version;
 use crate::disk::folder::{Folder, sync_folder};
 use crate::error::{Error, Result};
-use bytes::{Buf, BufMut};
-use std::io::Write;
+use bytes::Buf;
 use std::path::Path;
 use std::{fs, io};
 use xxhash_rust::xxh3::xxh3_128;
 
-/// While this file exists, fjall's list counts. Without it, the older servers refuse the folder.
+/// While this file exists, fjall's list counts.
 const MARKER: &str = "version";
 const TREE: &str = "keyspaces/1";
 pub(super) const TABLES: &str = "keyspaces/1/tables";
@@ -45,8 +42,8 @@ fn damaged() -> Error {
     Error::Damaged(format!("the list of tables in {TREE} does not match its checksum"))
 }
 
-/// The number and the bytes of the list in force.
-fn read_file(folder: &Folder) -> Result<(u64, Vec<u8>)> {
+/// The bytes of the list in force.
+fn read_file(folder: &Folder) -> Result<Vec<u8>> {
     let read = |name: &str| -> Result<Vec<u8>> {
         let file = format!("{TREE}/{name}");
         folder.require(&file)?;
@@ -57,71 +54,11 @@ fn read_file(folder: &Folder) -> Result<(u64, Vec<u8>)> {
     let sum = u128::from_le_bytes(*rest.first_chunk().ok_or_else(damaged)?);
     let number = u64::from_le_bytes(*number);
     let file = read(&format!("v{number}"))?;
-    if xxh3_128(&file) == sum { Ok((number, file)) } else { Err(damaged()) }
+    if xxh3_128(&file) == sum { Ok(file) } else { Err(damaged()) }
 }
 
 pub(super) fn read(folder: &Folder) -> Result<TableList> {
-    decode(&read_file(folder)?.1).ok_or_else(damaged)
-}
-
-/// The oldest run lies on the last of the `levels`, and the others on the first.
-///
-/// fjall ranks records by sequence numbers, and adds each table's number to those of its records. So the numbers of a run begin
-/// above all numbers of the older runs.
-fn encode_tables(version: &Version, levels: u8) -> Option<Vec<u8>> {
-    let mut runs = Vec::new();
-    let mut first_sequence = 1_u64;
-    for run in version.runs.iter().rev() {
-        let mut out = u32::try_from(run.pieces.len()).ok()?.to_le_bytes().to_vec();
-        for piece in run.pieces.iter() {
-            out.put_u64_le(piece.table.id());
-            // fjall does not compare the checksum.
-            out.put_bytes(0, TABLE_REST_BYTES - size_of::<u64>());
-            out.put_u64_le(first_sequence);
-        }
-        let highest = run.pieces.iter().map(|piece| piece.table.highest_sequence()).max()?;
-        first_sequence = first_sequence.checked_add(highest)?.checked_add(1)?;
-        runs.insert(0, out);
-    }
-    let (newer, oldest) = runs.split_at(runs.len().saturating_sub(1));
-    let mut out = vec![levels, u8::try_from(newer.len()).ok()?];
-    out.extend(newer.concat());
-    out.put_bytes(0, levels.checked_sub(2)?.into());
-    out.push(oldest.len() as u8);
-    out.extend(oldest.concat());
-    Some(out)
-}
-
-/// `file` with the tables of `version`. Its other sections stay.
-fn encode(file: &[u8], version: &Version) -> Option<Vec<u8>> {
-    let archive = sfa::Reader::from_reader(&mut io::Cursor::new(file)).ok()?;
-    let mut writer = sfa::Writer::from_writer(io::Cursor::new(Vec::new()));
-    for section in archive.toc().iter() {
-        let bytes = file.get(usize::try_from(section.pos()).ok()?..)?.get(..usize::try_from(section.len()).ok()?)?;
-        let bytes = if section.name() == b"tables" { &encode_tables(version, *bytes.first()?)? } else { bytes };
-        writer.start(section.name()).and_then(|()| writer.write_all(bytes)).ok()?;
-    }
-    Some(writer.into_inner().ok()?.into_inner())
-}
-
-/// After an error, the folder has the old list or the new one. Every piece of `version` must be whole.
-pub(super) fn write(folder: &Folder, version: &Version) -> Result<()> {
-    let tree = folder.records().join(TREE);
-    let store = |name: &str, bytes: &[u8]| -> io::Result<()> {
-        let mut file = fs::File::create(tree.join(name))?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        sync_folder(&tree)
-    };
-    let (number, old) = read_file(folder)?;
-    let (next, new) = number.checked_add(1).zip(encode(&old, version)).ok_or_else(damaged)?;
-    store(&format!("v{next}"), &new)?;
-    store("current.new", &[&next.to_le_bytes()[..], &xxh3_128(&new).to_le_bytes(), &[0]].concat())?;
-    fs::rename(tree.join("current.new"), tree.join("current"))?;
-    sync_folder(&tree)?;
-    // fjall deletes a list that is left.
-    let _ = fs::remove_file(tree.join(format!("v{number}")));
-    Ok(())
+    decode(&read_file(folder)?).ok_or_else(damaged)
 }
 
 /// Ends the force of fjall's list. Ours must be written.

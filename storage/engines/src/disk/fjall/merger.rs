@@ -211,8 +211,6 @@ impl Merge<'_> {
             !has_waste && piece.table.is_compressed() && piece.table.size().bytes >= STAYING_BYTES_MIN
         };
         let (mut pieces, mut dropped_bytes) = (Vec::new(), 0);
-        // A step would leave parts of tables, which the former list cannot name.
-        let is_one_step = self.shared.tree.keeps_former();
         while let Some(step) = merged.next_step(may_stay)? {
             if self.shared.is_stopping.load(Relaxed) {
                 return Ok(None);
@@ -236,9 +234,7 @@ impl Merge<'_> {
                 || version.quarantine.iter().any(|piece| piece.range.contains(&key));
             let written = if is_needed { writer.write(record)? } else { None };
             dropped_bytes += merged.take_dropped_bytes();
-            if is_one_step {
-                pieces.extend(written);
-            } else if written.is_some() || dropped_bytes >= DROPPED_BYTES_MAX {
+            if written.is_some() || dropped_bytes >= DROPPED_BYTES_MAX {
                 pieces.extend(written.into_iter().chain(writer.finish()?));
                 return Ok(Some((pieces, KeyRange::starting_at([key.as_slice(), &[0]].concat()))));
             }

@@ -32,7 +32,7 @@ mod version;
 use super::Options;
 use super::folder::Folder;
 use crate::batch::{Batch, is_valid_key};
-use crate::contract::{Engine, EngineStatus, View, remove_records};
+use crate::contract::{Engine, EngineStatus, View};
 use crate::error::{Error, Result};
 use crate::range::KeyRange;
 use crate::records::{Collector, Records};
@@ -83,19 +83,12 @@ impl Engine for FjallEngine {
     }
 
     /// Only the list of tables changes, so one step removes a range of any size.
-    fn remove_range(&self, range: &KeyRange, bytes_max: usize) -> Result<Option<KeyRange>> {
-        if self.tree.keeps_former() {
-            return remove_records(self, range, bytes_max);
-        }
+    fn remove_range(&self, range: &KeyRange, _bytes_max: usize) -> Result<Option<KeyRange>> {
         if !range.is_empty() {
             self.tree.adopt()?;
             self.tree.change(|version| version.remove(range))?;
         }
         Ok(None)
-    }
-
-    fn keep_older_format(&self, keeps: bool) {
-        self.tree.keep_former(keeps);
     }
 
     fn compact(&self) -> Result<()> {

@@ -194,11 +194,6 @@ impl Table {
         KeyRange::new(keys.min().to_vec(), [keys.max().as_slice(), &[0]].concat())
     }
 
-    /// The highest sequence number of its records. Only fjall's own tables have other numbers than 0.
-    pub fn highest_sequence(&self) -> u64 {
-        self.0.get_highest_seqno()
-    }
-
     pub fn has_tombstones(&self) -> bool {
         self.0.tombstone_count() > 0
     }
@@ -255,7 +250,6 @@ pub(super) struct RunWriter<'a> {
     table_bytes: u64,
     is_pinned: bool,
     filter_bits: f32,
-    compression: CompressionType,
     open: Option<OpenTable>,
 }
 
@@ -277,13 +271,12 @@ impl Drop for UnfinishedFile {
 
 impl<'a> RunWriter<'a> {
     /// `whole` is the size of all other runs.
-    pub fn new(tables: &'a Tables, size: RunSize, whole: RunSize, compresses: bool) -> Self {
+    pub fn new(tables: &'a Tables, size: RunSize, whole: RunSize) -> Self {
         let (table_bytes, filter_bits) =
             (policy::table_bytes(whole.bytes), policy::filter_bits(size.records, whole.records));
         let pinned_bytes = size.records / 100 * FILTER_BYTES_PER_100 + size.bytes / BYTES_PER_INDEX_BYTE;
         let is_pinned = pinned_bytes <= tables.cache.capacity() / PINNED_SHARE;
-        let compression = if compresses { CompressionType::Lz4 } else { CompressionType::None };
-        Self { tables, table_bytes, is_pinned, filter_bits, compression, open: None }
+        Self { tables, table_bytes, is_pinned, filter_bits, open: None }
     }
 
     /// Takes the records in the order of their keys. Returns a table once it is full and synced.
@@ -302,7 +295,7 @@ impl<'a> RunWriter<'a> {
         let path = self.tables.path_of(id);
         let writer = lsm_tree::table::Writer::new(path.clone(), id, 0).map_err(|error| explain(error, &name_of(id)))?;
         let mut writer = writer
-            .use_data_block_compression(self.compression)
+            .use_data_block_compression(CompressionType::Lz4)
             .use_bloom_policy(BloomConstructionPolicy::BitsPerKey(self.filter_bits));
         if !self.is_pinned {
             // A whole filter has up to a megabyte, and each lookup would read one once they outgrow the cache.

@@ -23,8 +23,6 @@ pub(super) struct Tree {
     listed: Mutex<BTreeMap<u64, Table>>,
     /// The folder still has the list of format 6 or 7.
     is_former: AtomicBool,
-    /// That list is not to be replaced by ours.
-    is_former_wanted: AtomicBool,
     pub findings: Findings,
     pub tables: Tables,
     pub folder: Arc<Folder>,
@@ -81,46 +79,25 @@ impl Tree {
             fs::remove_file(tables.path_of(id))?;
         }
         let (current, listed) = (RwLock::new(Arc::new(version)), Mutex::new(listed));
-        Ok(Self {
-            current,
-            listed,
-            is_former: is_former.into(),
-            is_former_wanted: false.into(),
-            findings,
-            tables,
-            folder,
-        })
+        Ok(Self { current, listed, is_former: is_former.into(), findings, tables, folder })
     }
 
     pub fn version(&self) -> Arc<Version> {
         Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub fn keep_former(&self, keeps: bool) {
-        self.is_former_wanted.store(keeps, Relaxed);
-    }
-
-    /// Whether changes go to the list of format 6. That list has only whole tables, and 0.3.0 reads no compressed one.
-    pub fn keeps_former(&self) -> bool {
-        self.is_former.load(Relaxed) && self.is_former_wanted.load(Relaxed)
-    }
-
-    /// Whether the next change would end the way back to an earlier release.
+    /// Whether the folder is still as format 6 or 7 left it. Only a change replaces that list, so reading changes no file.
     pub fn awaits_adoption(&self) -> bool {
-        self.is_former.load(Relaxed) && !self.is_former_wanted.load(Relaxed)
+        self.is_former.load(Relaxed)
     }
 
-    /// Replaces the list of format 6 or 7 by ours, unless it is kept. This must come before any table is written.
+    /// Replaces the list of format 6 or 7 by ours. This must come before any table is written.
     pub fn adopt(&self) -> Result<()> {
         if self.awaits_adoption() { self.change(|_| ()) } else { Ok(()) }
     }
 
     fn write_list(&self, version: &Version) -> Result<()> {
         let records = self.folder.records();
-        // Only damage makes a version that the former list cannot express.
-        if self.keeps_former() && version.quarantine.is_empty() && version.pieces().all(Piece::is_whole) {
-            return former_list::write(&self.folder, version);
-        }
         list::write(&records, version)?;
         if self.is_former.load(Relaxed) {
             former_list::retire(&records)?;
@@ -131,7 +108,7 @@ impl Tree {
 
     /// A writer for a run of about this size.
     pub fn writer(&self, size: RunSize) -> RunWriter<'_> {
-        RunWriter::new(&self.tables, size, self.version().size(), !self.keeps_former())
+        RunWriter::new(&self.tables, size, self.version().size())
     }
 
     /// Stores the version that `edit` makes of the current one. Tables that it lacks are deleted with the last view that has them.

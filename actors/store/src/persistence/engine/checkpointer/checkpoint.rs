@@ -109,7 +109,6 @@ impl<'a> Checkpoint<'a> {
             header: keyless_header(self.store, begun),
         });
         let (mut writer, changes) = (self.engine.writer.lock().await, std::mem::take(&mut self.changes));
-        self.engine.leave_older_format(self.store);
         let stored = writer.store(self.engine, changes, Some(root.clone())).await;
         self.stored = Some((writer, stored.map_err(|error| failed(self.engine.kind.name(), error))?, root));
         Ok(())

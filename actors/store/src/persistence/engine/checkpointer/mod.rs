@@ -126,7 +126,7 @@ async fn keep_trimming(store: Arc<Store>) {
 impl Checkpointer {
     /// Returns whether it has deleted anything.
     async fn sweep(&mut self, engine: &StorageEngine) -> bool {
-        if time::monotonic_ns() < self.sweep_at_ns || engine.has_older_format() || self.store.shutdown.is_asked() {
+        if time::monotonic_ns() < self.sweep_at_ns || self.store.shutdown.is_asked() {
             return false;
         }
         engine.writer.lock().await.sweep(engine).await.unwrap_or_else(|error| {

@@ -60,7 +60,7 @@ impl<'a> Loader<'a> {
             of = ElementType::named(elements.type_name());
         }
         if slice.is_last || records.memory() >= spill_bytes(&self.context.live.config) {
-            let stored = spill_run(self.store, self.engine(), runs, std::mem::take(&mut records)).await;
+            let stored = spill_run(self.engine(), runs, std::mem::take(&mut records)).await;
             runs = stored.map_err(|error| self.engine_error(error))?;
         }
         if !slice.is_last {
