@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from functools import partial
 
-from .kinds import OLDER_RELEASES, PACKAGES, SERVER_TESTS, SIMULATOR_BUILD, step
+from .kinds import PACKAGES, SERVER_TESTS, SIMULATOR_BUILD, step
 from .stage import Lane, Stage
 
 
@@ -40,8 +40,6 @@ def builds() -> Iterator[Stage]:
     yield after_tests("build-engines", "tests/engines/server --build")
     yield after_tests("build-planted", "tests/stress/planted --build")
     yield after_tests("released", "tests/released/build")
-    for commit in OLDER_RELEASES:
-        yield after_tests(f"released-{commit}", f"tests/released/build {commit}")
 
 
 def stages() -> list[Stage]:

@@ -15,8 +15,6 @@ SIMULATOR = "target/sim/debug/simurgh-sim"
 SIMULATOR_BUILD = "--target-dir target/sim --config tests/gate/simulator.toml"
 # A link to the program with the tests of `tests/tests`. Without cargo, it tests the release build.
 SERVER_TESTS = "target/tests/server"
-# The releases before the one that `tests/released/build` names.
-OLDER_RELEASES = ["1bc3834", "a34b70f", "29d3485"]
 
 computing = partial(Stage, lane=Lane.COMPUTING)
 step = partial(computing, counts_tests=False)

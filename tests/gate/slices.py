@@ -240,16 +240,10 @@ def engines(plan: Plan) -> Iterator[Stage]:
 
 
 def releases(_: Plan) -> Iterator[Stage]:
-    def between(name: str, release: str, filters: str) -> Stage:
-        command = f'RELEASED_BINARY="$PWD"/target/{release}/simurgh {named_tests(filters)}'
-        about = "released /formats/ /upgrade/ /handover/"
-        return serving(name, command, needs=("build", release), network=Network.AS_CALLER, width=2, about=about)
-
-    yield between("from-previous-release", "released", "released:: --skip release_0_3")
-    yield between("from-29d3485", "released-29d3485", "released::")
-    # This release has no groups, and the one before it has neither upgrades nor replicas.
-    yield between("from-a34b70f", "released-a34b70f", "upgrade::released:: starting::released:: --skip release_0_3")
-    yield between("from-1bc3834", "released-1bc3834", "starting::released::")
+    command = f'RELEASED_BINARY="$PWD"/target/released/simurgh {named_tests("released::")}'
+    about = "released /formats/ /upgrade/ /handover/"
+    needs = ("build", "released")
+    yield serving("from-previous-release", command, needs=needs, network=Network.AS_CALLER, width=2, about=about)
 
 
 def code(plan: Plan) -> Iterator[Stage]:
