@@ -26,6 +26,7 @@ use simurgh_protocol::secret::{FRAMING_BYTES_MAX, Secret, SecretWords};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::persistence::snapshotter::SnapshotJob;
+use simurgh_store::shard::AllShards;
 use simurgh_store::stream::BacklogLimits;
 use simurgh_store::stream::log::{AofStage, FsyncMode, mode_of};
 use std::ffi::OsStr;
@@ -67,7 +68,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     let switches_aof = change.changed.contains(&ConfigKey::AppendOnly);
     let undo = switches_aof.then(|| words_of(&node.configuration.current().settings, &change.changed));
     let names_import_mode = change.named.contains(&ConfigKey::ImportMode);
-    put_in_force(&node, change).map_err(refusal)?;
+    put_in_force(&node, &node.store.shards.of_command(shards), change).map_err(refusal)?;
     if names_import_mode {
         super::import::note_mode_set_by(client);
     }
@@ -88,7 +89,9 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
 }
 
 /// Applies a change with all its effects, except the start and the end of the append-only file.
-pub(crate) fn put_in_force(node: &Arc<Node>, change: ConfigChange) -> Result<(), SetError> {
+///
+/// The shards are suspended, so that each request is admitted and committed under the same settings.
+pub(crate) fn put_in_force(node: &Arc<Node>, _all: &AllShards<'_>, change: ConfigChange) -> Result<(), SetError> {
     let effects = effects_of(&change);
     PreparedChange::of(change)?.apply(node)?;
     effects.into_iter().for_each(|(effect, _)| perform(node, effect, &node.configuration.current().config));
@@ -278,7 +281,7 @@ fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
 
 /// The append-only file begins with a base of the current data, and records every change from then on.
 fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
-    client.node.store.enable_aof();
+    client.node.store.enable_aof(&client.node.store.shards.of_command(shards));
     // Half of a transaction must not be part of the base.
     let may_begin = !client.session.rules.is_nested && client.node.store.log.stage() == AofStage::Scheduled;
     if !may_begin || begin(client, shards, SnapshotJob::Rewrite).is_none() {
@@ -290,13 +293,13 @@ fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
 fn stop_aof(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let marking = client.node.store.mark_log_given_up();
     if client.session.rules.is_nested {
-        client.node.store.disable_aof();
+        client.node.store.disable_aof(&client.node.store.shards.of_command(shards));
         simurgh_kernel::core::spawn(marking);
         client.reply.ok();
         return Ok(());
     }
     client.commit_so_far(shards);
-    client.node.store.disable_aof();
+    client.node.store.disable_aof(&client.node.store.shards.of_command(shards));
     LateReply::start(client, GivenUp::Never, marking, |client, ()| {
         client.reply.ok();
         Ok(())
@@ -333,15 +336,15 @@ async fn confirm_aof(node: Arc<Node>, undo: SecretWords) -> Result<(), CommandEr
     if !has_failed() {
         return Ok(());
     }
-    let _held = node.store.shards.suspend().await;
+    let all = node.store.shards.suspend().await;
     let _alone = node.configuration.changing.lock();
     if !has_failed() {
         return Ok(());
     }
     let undo: Vec<&[u8]> = undo.iter().map(Vec::as_slice).collect();
     let change = node.configuration.current().settings.change(&undo, true);
-    change.and_then(|change| put_in_force(&node, change)).map_err(refusal)?;
-    node.store.disable_aof();
+    change.and_then(|change| put_in_force(&node, &all, change)).map_err(refusal)?;
+    node.store.disable_aof(&all);
     Err(refusal(SetError::failed(ConfigKey::AppendOnly, AOF_FAILED)))
 }
 

@@ -38,14 +38,14 @@ pub async fn end_if_abandoned(node: &Arc<Node>) {
     if !is_abandoned(node) {
         return;
     }
-    let _held = node.store.shards.suspend().await;
+    let all = node.store.shards.suspend().await;
     let _alone = node.configuration.changing.lock();
     if !is_abandoned(node) {
         return;
     }
     node.has_transient_import.store(false, Relaxed);
     let change = node.configuration.current().settings.change(&[b"import-mode", b"no"], true);
-    match change.and_then(|change| put_in_force(node, change)) {
+    match change.and_then(|change| put_in_force(node, &all, change)) {
         Ok(()) => tracing::warn!("import-mode has ended, because its tool is gone. The data may be incomplete"),
         Err(error) => tracing::warn!("import-mode stays on, although its tool is gone: {error}"),
     }

@@ -5,9 +5,9 @@
 use super::LinkError;
 use super::engine_batch::EngineBatch;
 use super::foreign_primary::ForeignPrimary;
+use super::history::check_epoch;
 use super::parse_ahead::BatchLookups;
 use super::undo::Undoing;
-use crate::primary_link::check_epoch;
 use crate::role::change::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
 use simurgh_kernel::sim_hooks::report_fact;
@@ -169,7 +169,7 @@ impl StreamApplier {
         }
         node.store.indexes.backlog.wait(IndexWait::Queue).await;
         let mut held = node.store.shards.suspend().await;
-        check_epoch(node, self.epoch)?;
+        check_epoch(&node.store, self.epoch)?;
         if node.store.puts_off_changes() {
             return Ok(0);
         }

@@ -4,8 +4,8 @@
 //! the answer matters.
 
 use super::LinkError;
+use super::history;
 use super::outgoing::{PeerExchange, sign_in};
-use super::primary_link::check_epoch;
 use simurgh_cluster::replication::StreamCommands;
 use simurgh_kernel::time;
 use simurgh_node::Node;
@@ -94,9 +94,7 @@ impl ForeignPrimary<'_> {
             Some(Some(at)) if seconds_since(at) < REPAIR_PAUSE_SECONDS => return Ok(true),
             Some(_) => {}
         }
-        let _held = store.shards.suspend().await;
-        check_epoch(self.node, self.epoch)?;
-        store.stream.forget_history();
+        history::forget(store, self.epoch).await?;
         self.with_upstream(|upstream| upstream.repaired_ns = Some(time::monotonic_ns()));
         Err(LinkError::Refused("one of its commands has failed here, so a full sync follows".to_owned()))
     }
@@ -120,9 +118,7 @@ impl ForeignPrimary<'_> {
         {
             return Ok(());
         }
-        let _held = store.shards.suspend().await;
-        check_epoch(self.node, self.epoch)?;
-        store.stream.forget_history();
+        history::forget(store, self.epoch).await?;
         Err(LinkError::Refused("FLUSHDB may have dropped its search indexes, so a full sync follows".to_owned()))
     }
 

@@ -14,6 +14,7 @@
 //! | `file_backlog` | older bytes of the stream, from the append-only file |
 //! | `following` | the task that connects a replica to its primary, again and again |
 //! | `primary_link` | one such connection |
+//! | `history` | how it changes the id of the stream, between two requests |
 //! | `undo`, `rewind` | how a member drops the end of its log: key by key, or by loading its files again |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
@@ -38,6 +39,7 @@ mod following;
 mod foreign_primary;
 mod foreign_replica;
 mod foreign_snapshot;
+mod history;
 mod lag_probe;
 mod link_pace;
 mod member_feed;

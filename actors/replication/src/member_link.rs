@@ -4,7 +4,8 @@
 //! what they saw is committed.
 
 use super::apply::StreamApplier;
-use super::primary_link::{Applied, Detour, PrimaryLink, TICK, check_epoch};
+use super::history::{self, check_epoch};
+use super::primary_link::{Applied, Detour, PrimaryLink, TICK};
 use super::rewind::Rewound;
 use super::{CORE, LinkError};
 use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
@@ -76,10 +77,7 @@ impl PrimaryLink<'_> {
                 if store.is_unloaded() {
                     return Ok(Some(Detour::Load));
                 }
-                let _held = store.shards.suspend().await;
-                check_epoch(self.node, self.epoch)?;
-                store.stream.expect_epochs(&store.log, claim.group, self.ancestry.ids().chain([id]));
-                store.commitment.confirm_log_end();
+                history::continue_in_group(store, self.epoch, claim.group, id, &self.ancestry).await?;
                 Ok(None)
             }
             HandshakeStep::Continue(None) | HandshakeStep::LegacySync | HandshakeStep::Next => Err(not_the_primary()),
@@ -99,7 +97,7 @@ impl PrimaryLink<'_> {
             let applied = self.apply_as_member(&mut splitter, &mut applier).await?;
             let head = store.stream.marked_head().ok_or_else(|| self.give_up_copy())?;
             // A round is answered only by a node that has promised no later epoch since it received the round.
-            check_epoch(self.node, self.epoch)?;
+            check_epoch(&self.node.store, self.epoch)?;
             if reader.take_wish_for_sync(applied == Applied::All) | applier.take_question() {
                 store.log.sync_soon(CORE, head.file_position);
             }

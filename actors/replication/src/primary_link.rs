@@ -3,6 +3,7 @@
 use super::LinkError;
 use super::apply::StreamApplier;
 use super::foreign_primary::ForeignPrimary;
+use super::history;
 use super::outgoing::{connect_within, password_of, timeout_of, user_of};
 use super::parse_ahead::{BatchLookups, ParseAhead};
 use super::rewind::{Rewound, ask_for_fork};
@@ -138,15 +139,6 @@ fn parse_id(text: &str) -> Result<ReplicationId, PeerError> {
     ReplicationId::parse(text.as_bytes()).ok_or(PeerError::Malformed("an invalid replication id"))
 }
 
-/// Fails if a link of `epoch` may no longer change anything. All shards are held.
-pub(super) fn check_epoch(node: &Node, epoch: u64) -> Result<(), LinkError> {
-    if node.store.replication.epoch() == epoch && !node.store.shutdown.is_asked() {
-        Ok(())
-    } else {
-        Err(LinkError::Killed)
-    }
-}
-
 impl<'a> PrimaryLink<'a> {
     /// Follows until the link fails. A member asks whether it has to drop a tail. It `may_reload` its files for that.
     pub async fn run(
@@ -155,12 +147,7 @@ impl<'a> PrimaryLink<'a> {
         undo_attempts: &'a mut UndoAttempts,
     ) -> Result<Detour, LinkError> {
         let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
-        // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
-        let history = {
-            let _held = node.store.shards.suspend().await;
-            check_epoch(node, epoch)?;
-            node.store.stream.begin_relay().filter(|_| !node.store.commitment.needs_full_sync())
-        };
+        let history = history::begin_relay(&node.store, epoch).await?;
         let mut link = Self::connect(order, undo_attempts).await?;
         let own_epoch = history.and_then(|head| head.place()).map(|place| place.end.epoch);
         link.may_reload = may_reload && node.configuration.current().config.append_only;
@@ -306,10 +293,7 @@ impl<'a> PrimaryLink<'a> {
             return self.receive_snapshot(fresh_id(), 0).await;
         }
         if let HandshakeStep::Continue(Some(id)) = step {
-            let _held = self.node.store.shards.suspend().await;
-            check_epoch(self.node, self.epoch)?;
-            self.node.store.stream.continue_as(parse_id(&id)?);
-            self.node.store.stream.learn_ancestry(&self.ancestry);
+            history::continue_as(&self.node.store, self.epoch, parse_id(&id)?, &self.ancestry).await?;
         }
         tracing::info!("Successful partial resynchronization with the primary {primary}");
         Ok(())

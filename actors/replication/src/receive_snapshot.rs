@@ -5,8 +5,9 @@
 
 use super::LinkError;
 use super::foreign_primary::ForeignPrimary;
+use super::history::check_epoch;
 use super::payload::{Payload, discard_payload, lacks_room_for_second_copy};
-use super::primary_link::{PrimaryLink, check_epoch};
+use super::primary_link::PrimaryLink;
 use super::rewind::unload_member;
 use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
@@ -222,7 +223,7 @@ pub(super) async fn replace_data(
     let store = &node.store;
     let (id, offset) = origin.map_or_else(|| (fresh_id(), 0), |origin| (origin.id, origin.offset));
     let mut held = store.shards.suspend().await;
-    check_epoch(node, epoch)?;
+    check_epoch(&node.store, epoch)?;
     if store.commitment.is_in_group() {
         // Replies that wait have seen writes that the group has not kept.
         if store.stream.head().file_position > store.log.kept(Promise::Quorum) {

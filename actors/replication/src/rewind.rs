@@ -5,7 +5,8 @@
 //! files count until a new base replaces them. It takes the first record of the primary's next epoch in the same step. So by the
 //! order of elections its log never gets shorter, and no peer takes it for a node that has lost data.
 
-use super::primary_link::{PrimaryLink, TICK, check_epoch};
+use super::history::check_epoch;
+use super::primary_link::{PrimaryLink, TICK};
 use super::receive_snapshot::{DataOrigin, replace_data};
 use super::{CORE, LinkError};
 use simurgh_cluster::group::LinkReader;
@@ -93,7 +94,7 @@ impl Rewound {
             Ok(None) => Err(format!("its increments do not have offset {offset}")),
             Err(error) => Err(error.to_string()),
         };
-        check_epoch(node, epoch)?;
+        check_epoch(&node.store, epoch)?;
         let Ok((mut loaded, end)) = loaded.inspect_err(|why| tracing::warn!("This node needs a full sync: {why}"))
         else {
             return Ok(false);
@@ -138,7 +139,7 @@ pub(super) async fn unload_member(node: &Node, epoch: u64) -> Result<bool, LinkE
     if !store.is_unloaded() && settle_files(store, CORE).await {
         {
             let mut held = store.snapshots.quiesce().await.suspend(&store.shards).await;
-            check_epoch(node, epoch)?;
+            check_epoch(&node.store, epoch)?;
             unload(store, &mut held);
         }
         until_freed(store).await;
@@ -151,7 +152,7 @@ pub(super) async fn load_member(node: &Node, epoch: u64) -> Result<(), LinkError
     tracing::info!("This member loads its own files again");
     let loaded = load_files(&node.store, None).await?;
     let mut held = node.store.shards.suspend().await;
-    check_epoch(node, epoch)?;
+    check_epoch(&node.store, epoch)?;
     forget_silence(&node.store.replication, epoch);
     put_back(&node.store, &mut held, loaded);
     Ok(())

@@ -12,8 +12,9 @@
 use super::LinkError;
 use super::apply::StreamApplier;
 use super::file_backlog::FileBacklog;
+use super::history::check_epoch;
 use super::parse_ahead::BatchLookups;
-use super::primary_link::{PrimaryLink, TICK, check_epoch};
+use super::primary_link::{PrimaryLink, TICK};
 use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::group::{EpochStart, LinkReader};
 use simurgh_cluster::replication::{
@@ -221,7 +222,7 @@ impl TailUndo {
         let before = node.store.stream.head();
         while applier.apply_or_undo(commands, &lookups, Some(&undoing)).await? == 0 {
             let _ = time::timeout(TICK, node.store.until_ready_for_changes()).await;
-            check_epoch(node, link.epoch)?;
+            check_epoch(&node.store, link.epoch)?;
         }
         tracing::warn!(
             "The group has not kept the last {} bytes of this node's log. It has undone them. Keys fetched: {keys}",

@@ -16,7 +16,8 @@ mod heartbeat;
 pub(crate) mod urgent_hold;
 
 use crate::following::keep_following;
-use crate::primary_link::{LinkOrder, check_epoch};
+use crate::history::check_epoch;
+use crate::primary_link::LinkOrder;
 use crate::slots::SlotKeeper;
 use change::change_role;
 use duty::{DutyKeeper, restore_copy};
@@ -70,7 +71,7 @@ impl Actor for RoleActor {
             RoleMessage::RoleChanged => self.renew_link(),
             RoleMessage::TakeoverAnswered(epoch, event, _done) => {
                 let all = node.store.shards.suspend().await;
-                if check_epoch(&node, epoch).is_ok() {
+                if check_epoch(&node.store, epoch).is_ok() {
                     change_role(&node, &all, event);
                 }
             }

@@ -3,6 +3,7 @@
 use super::snapshotter::SnapshotJob;
 use crate::news::Topic;
 use crate::persistence::Store;
+use crate::shard::AllShards;
 use crate::stream::log::{AofEvent, AofStage, FsyncMode, mode_of};
 use std::sync::atomic::Ordering;
 
@@ -16,14 +17,14 @@ impl Store {
         self.log.set_mode(if has_file { mode_of(&live.config) } else { FsyncMode::Off });
     }
 
-    /// Schedules the first rewrite. A rewrite under way has no increment, so it is cancelled. All shards are held.
-    pub fn enable_aof(&self) {
+    /// Schedules the first rewrite. A rewrite under way has no increment, so it is cancelled.
+    pub fn enable_aof(&self, _all: &AllShards<'_>) {
         self.snapshots.cancel(SnapshotJob::Rewrite);
         self.log.advance(AofEvent::Enabled);
     }
 
-    /// Stops recording; the log writer syncs and closes its file. All shards are held.
-    pub fn disable_aof(&self) {
+    /// Stops recording; the log writer syncs and closes its file. No request may be halfway through its commit.
+    pub fn disable_aof(&self, _all: &AllShards<'_>) {
         self.snapshots.cancel(SnapshotJob::Rewrite);
         self.log.advance(AofEvent::Disabled);
         self.log.set_mode(FsyncMode::Off);

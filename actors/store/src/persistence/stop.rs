@@ -136,7 +136,7 @@ impl Store {
         let wait = self.replication.drain.join(seconds);
         self.pause.raise_fence(WriteFence::Shutdown);
         // Writes under way end first. A script that does not end must not prevent the stop.
-        drop(time::timeout(Duration::from_secs(1), self.shards.suspend()).await);
+        let _ = time::timeout(Duration::from_secs(1), self.shards.until_requests_end()).await;
         if self.has_lagging_replica(&counts) {
             tracing::info!("Waiting for replicas before shutting down");
             self.request_acks(self.stream.head().offset);

@@ -45,7 +45,20 @@ impl ShardMailbox {
         AllShards { context: &self.context, holder: Holder::Own(own), not_send: PhantomData }
     }
 
-    /// The same for a command whose row says `shards = "all"`.
+    /// Takes `step` while no request is between its admission and its commit, so that none sees both sides of it.
+    pub async fn between_requests<R>(&self, step: impl FnOnce() -> R) -> R {
+        let all = self.suspend().await;
+        let result = step();
+        drop(all);
+        result
+    }
+
+    /// Waits until the requests that are under way have been committed.
+    pub async fn until_requests_end(&self) {
+        self.between_requests(|| ()).await;
+    }
+
+    /// The suspension of a command whose row says `shards = "all"`.
     pub fn of_command<'a>(&'a self, shards: &'a mut dyn Shards) -> AllShards<'a> {
         assert!(shards.held().covers(self.all()), "all shards are held");
         AllShards { context: &self.context, holder: Holder::Lent(shards), not_send: PhantomData }

@@ -87,8 +87,8 @@ impl Store {
         planted!(StaleFile | GapAfterSnapshot, let needs_new_base = false);
         if needs_new_base {
             let _peers = self.replication.peers();
-            self.disable_aof();
-            self.enable_aof();
+            self.disable_aof(held);
+            self.enable_aof(held);
             self.replication.await_base();
         }
         self.stream.restart_at(id, offset, loaded.origin.database);

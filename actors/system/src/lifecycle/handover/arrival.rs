@@ -169,7 +169,7 @@ impl Running {
     pub async fn until_healthy(&self) {
         let store = &self.node.store;
         self.pass_all_cores().await;
-        drop(store.shards.suspend().await);
+        store.shards.until_requests_end().await;
         let end = store.log.end();
         let is_behind = |stage| stage == AofStage::Failed || (stage == AofStage::On && store.log.safe() < end);
         store.news.until(Topic::Log, || !store.log.refuses() && !is_behind(store.log.stage())).await;
