@@ -7,9 +7,12 @@ use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_search::{HintSaver, Index};
+use simurgh_store::configuration::Configuration;
 use simurgh_store::control::shutdown::Shutdown;
-use simurgh_store::indexes::{IndexSet, IndexState, IndexWait, IndexerMessage, Member};
+use simurgh_store::indexes::{IndexSet, IndexState, IndexWait, IndexerMessage, Indexes, Member};
+use simurgh_store::memory::gauge::Gauge;
 use simurgh_store::persistence::Store;
+use simurgh_store::persistence::engine::EngineFigures;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -36,6 +39,30 @@ const REST_AFTER_FAILURE: Duration = Duration::from_secs(300);
 /// A stop gives up its saves after this time.
 const STOP_PATIENCE_NS: u64 = 1_000_000_000;
 
+/// All that saving and adopting hints may touch. It reaches no key.
+pub(super) struct HintFiles {
+    disk: Arc<dyn Disk>,
+    indexes: Arc<Indexes>,
+    memory: Arc<Gauge>,
+    configuration: Arc<Configuration>,
+    shutdown: Arc<Shutdown>,
+    /// `None` without a storage engine.
+    engine: Option<Arc<EngineFigures>>,
+}
+
+impl HintFiles {
+    pub fn of(store: &Store) -> Self {
+        Self {
+            disk: store.disk.clone(),
+            indexes: store.indexes.clone(),
+            memory: store.memory.clone(),
+            configuration: store.configuration.clone(),
+            shutdown: store.shutdown.clone(),
+            engine: store.engine.as_ref().map(|engine| engine.figures.clone()),
+        }
+    }
+}
+
 /// What the names of an index's files begin with.
 fn prefix_of(member: &Member) -> String {
     format!("{:016x}-", xxh3_64(member.definition.name()))
@@ -51,9 +78,9 @@ async fn file_names(disk: &dyn Disk) -> Vec<String> {
 }
 
 /// Gives a new index its hints, if it has any, and then lets it link the other vectors.
-pub(super) async fn adopt(store: Arc<Store>, member: Member) {
-    let (indexes, prefix) = (&store.indexes, prefix_of(&member));
-    let has_hints = file_names(store.disk.as_ref()).await.iter().any(|name| name.starts_with(&prefix));
+pub(super) async fn adopt(hints: Arc<HintFiles>, member: Member) {
+    let (indexes, prefix) = (&hints.indexes, prefix_of(&member));
+    let has_hints = file_names(hints.disk.as_ref()).await.iter().any(|name| name.starts_with(&prefix));
     if has_hints {
         member.life.walked().await;
     }
@@ -66,26 +93,26 @@ pub(super) async fn adopt(store: Arc<Store>, member: Member) {
     let fields: Vec<Vec<u8>> = savers.into_iter().flatten().map(|saver| saver.field().to_vec()).collect();
     for field in fields {
         let (name, path) = (member.definition.name().escape_ascii(), path_of(&member, &field));
-        match adopt_field(&store, &member, &field).await {
+        match adopt_field(&hints, &member, &field).await {
             Ok(vectors) => tracing::info!("{vectors} vectors of the index {name} have kept their links, from {path}"),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => {
                 tracing::warn!("The index {name} links its vectors anew, and {path} is not used: {error}");
                 // A small index saves no hint that would replace it.
-                let _ = store.disk.unlink(&path).await;
+                let _ = hints.disk.unlink(&path).await;
             }
         }
     }
-    indexes.change_state(&member, &store.memory, |state| state.awaits_hints = false);
+    indexes.change_state(&member, &hints.memory, |state| state.awaits_hints = false);
     indexes.indexer.send_once(IndexerMessage::Apply);
 }
 
 /// Returns how many vectors have got their links. `NotFound` also stands for an index that has ended.
-async fn adopt_field(store: &Store, member: &Member, field: &[u8]) -> io::Result<usize> {
-    let index_bytes = change_index(store, member, |index| index.bytes())?;
-    let hint = read(store.disk.as_ref(), &path_of(member, field), index_bytes).await?;
+async fn adopt_field(hints: &HintFiles, member: &Member, field: &[u8]) -> io::Result<usize> {
+    let index_bytes = change_index(hints, member, |index| index.bytes())?;
+    let hint = read(hints.disk.as_ref(), &path_of(member, field), index_bytes).await?;
     let mut adoption =
-        change_index(store, member, |index| index.begin_adoption(field, hint))?.map_err(io::Error::other)?;
+        change_index(hints, member, |index| index.begin_adoption(field, hint))?.map_err(io::Error::other)?;
     let mut adopted = 0;
     loop {
         let step = |index: &mut Index| {
@@ -94,16 +121,16 @@ async fn adopt_field(store: &Store, member: &Member, field: &[u8]) -> io::Result
             adopted += pending.saturating_sub(index.pending_vectors());
             has_more
         };
-        if !change_index(store, member, step)?.map_err(io::Error::other)? {
+        if !change_index(hints, member, step)?.map_err(io::Error::other)? {
             return Ok(adopted);
         }
         core::rest_after(STEP).await;
-        store.indexes.give_way().await;
+        hints.indexes.give_way().await;
     }
 }
 
-fn change_index<R>(store: &Store, member: &Member, change: impl FnOnce(&mut Index) -> R) -> io::Result<R> {
-    let changed = store.indexes.change_state(member, &store.memory, |state| change(&mut state.index));
+fn change_index<R>(hints: &HintFiles, member: &Member, change: impl FnOnce(&mut Index) -> R) -> io::Result<R> {
+    let changed = hints.indexes.change_state(member, &hints.memory, |state| change(&mut state.index));
     changed.ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
@@ -122,20 +149,20 @@ async fn read(disk: &dyn Disk, path: &str, index_bytes: usize) -> io::Result<Vec
 }
 
 /// Sleeps while no index has a graph.
-pub(super) async fn keep_saving(store: Arc<Store>) {
+pub(super) async fn keep_saving(hints: Arc<HintFiles>) {
     let (mut tidied, mut due_ns) = (None::<Arc<IndexSet>>, 0);
     loop {
-        let changed = store.indexes.next_index_set_change();
-        let index_set = store.indexes.index_set();
+        let changed = hints.indexes.next_index_set_change();
+        let index_set = hints.indexes.index_set();
         if tidied.replace(index_set.clone()).is_none_or(|earlier| !Arc::ptr_eq(&earlier, &index_set)) {
-            discard_others(&store, &index_set).await;
+            discard_others(&hints, &index_set).await;
         }
         if index_set.with_graphs().next().is_none() {
             changed.await;
             continue;
         }
         if time::monotonic_ns() >= due_ns {
-            let rest = save_all(&store, Occasion::Routine).await;
+            let rest = save_all(&hints, Occasion::Routine).await;
             due_ns = time::monotonic_ns() + rest.as_nanos() as u64;
         }
         time::sleep(TICK).await;
@@ -143,18 +170,18 @@ pub(super) async fn keep_saving(store: Arc<Store>) {
 }
 
 /// Deletes the hints of indexes that are gone, and what an interrupted save has left. A file that stays only takes space.
-async fn discard_others(store: &Store, index_set: &IndexSet) {
+async fn discard_others(hints: &HintFiles, index_set: &IndexSet) {
     let prefixes: Vec<String> = index_set.with_graphs().map(prefix_of).collect();
-    for name in file_names(store.disk.as_ref()).await {
+    for name in file_names(hints.disk.as_ref()).await {
         if !prefixes.iter().any(|prefix| name.starts_with(prefix)) {
-            let _ = store.disk.unlink(&format!("{FOLDER}/{name}")).await;
+            let _ = hints.disk.unlink(&format!("{FOLDER}/{name}")).await;
         }
     }
 }
 
 /// Saves each graph that has changed, as far as that takes at most a second. The node has been asked to stop.
 pub async fn save_hints_at_stop(store: &Store) {
-    save_all(store, Occasion::Stop { deadline_ns: time::monotonic_ns() + STOP_PATIENCE_NS }).await;
+    save_all(&HintFiles::of(store), Occasion::Stop { deadline_ns: time::monotonic_ns() + STOP_PATIENCE_NS }).await;
 }
 
 /// Why graphs are saved.
@@ -189,22 +216,22 @@ impl Occasion {
 }
 
 /// A hint names keys, so a server that keeps no data on its disk writes none.
-fn keeps_files(store: &Store) -> bool {
-    let live = store.configuration.current();
-    live.config.append_only || !live.config.save_points.is_empty() || store.engine.is_some()
+fn keeps_files(hints: &HintFiles) -> bool {
+    let live = hints.configuration.current();
+    live.config.append_only || !live.config.save_points.is_empty() || hints.engine.is_some()
 }
 
 /// Returns how long to rest.
-async fn save_all(store: &Store, occasion: Occasion) -> Duration {
-    let (index_set, began_ns, mut rest) = (store.indexes.index_set(), time::monotonic_ns(), Duration::ZERO);
-    for member in index_set.with_graphs().filter(|_| keeps_files(store) && !occasion.is_over(&store.shutdown)) {
-        let Some(state) = store.indexes.state_of(member).filter(|state| occasion.wants(state)) else { continue };
-        match save(store, member, &state, occasion).await {
+async fn save_all(hints: &HintFiles, occasion: Occasion) -> Duration {
+    let (index_set, began_ns, mut rest) = (hints.indexes.index_set(), time::monotonic_ns(), Duration::ZERO);
+    for member in index_set.with_graphs().filter(|_| keeps_files(hints) && !occasion.is_over(&hints.shutdown)) {
+        let Some(state) = hints.indexes.state_of(member).filter(|state| occasion.wants(state)) else { continue };
+        match save(hints, member, &state, occasion).await {
             Ok(()) => {
                 rest = rest.max(REST_MIN).max(Duration::from_nanos(time::monotonic_ns() - began_ns) * REST_FACTOR)
             }
             Err(error) => {
-                let _ = store.disk.unlink(&occasion.temporary_path()).await;
+                let _ = hints.disk.unlink(&occasion.temporary_path()).await;
                 if error.kind() != io::ErrorKind::Interrupted {
                     let name = member.definition.name().escape_ascii();
                     tracing::warn!(
@@ -218,25 +245,25 @@ async fn save_all(store: &Store, occasion: Occasion) -> Duration {
     rest
 }
 
-async fn save(store: &Store, member: &Member, state: &IndexState, occasion: Occasion) -> io::Result<()> {
-    check_room(store, &state.index).await?;
-    store.disk.create_directory(FOLDER).await?;
+async fn save(hints: &HintFiles, member: &Member, state: &IndexState, occasion: Occasion) -> io::Result<()> {
+    check_room(hints, &state.index).await?;
+    hints.disk.create_directory(FOLDER).await?;
     let temporary = occasion.temporary_path();
     for mut saver in state.index.hint_savers() {
-        let is_over = || occasion.is_over(&store.shutdown) || member.life.has_ended();
-        write(&mut saver, store.disk.create(&temporary).await?, is_over).await?;
-        store.disk.rename(&temporary, &path_of(member, saver.field())).await?;
+        let is_over = || occasion.is_over(&hints.shutdown) || member.life.has_ended();
+        write(&mut saver, hints.disk.create(&temporary).await?, is_over).await?;
+        hints.disk.rename(&temporary, &path_of(member, saver.field())).await?;
     }
-    store.indexes.change_state(member, &store.memory, |now| {
+    hints.indexes.change_state(member, &hints.memory, |now| {
         now.unsaved_vectors -= state.unsaved_vectors.min(now.unsaved_vectors)
     });
     Ok(())
 }
 
 /// A hint must not take the room that the data needs.
-async fn check_room(store: &Store, index: &Index) -> io::Result<()> {
-    let reserve = store.engine.as_ref().map_or(0, |engine| engine.figures.reserve_bytes.load(Relaxed));
-    match store.disk.free_bytes("").await {
+async fn check_room(hints: &HintFiles, index: &Index) -> io::Result<()> {
+    let reserve = hints.engine.as_ref().map_or(0, |figures| figures.reserve_bytes.load(Relaxed));
+    match hints.disk.free_bytes("").await {
         Ok(free) if free.saturating_sub(reserve) / 2 < index.bytes() as u64 => {
             Err(io::Error::other("the disk is nearly full"))
         }

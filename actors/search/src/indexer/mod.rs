@@ -9,12 +9,14 @@ mod housekeeping;
 pub use hints::save_hints_at_stop;
 
 use crate::cluster::catalog;
-use simurgh_kernel::actor::{Actor, ChildTask};
+use hints::HintFiles;
+use simurgh_kernel::actor::{Actor, ChildTask, Supervisor};
 use simurgh_kernel::core::{self, Core};
 use simurgh_node::Node;
 use simurgh_protocol::rarely;
-use simurgh_store::indexes::{IndexSet, IndexerMessage, Member};
-use simurgh_store::persistence::Store;
+use simurgh_store::configuration::Configuration;
+use simurgh_store::indexes::{IndexSet, IndexerMessage, Indexes, Member};
+use simurgh_store::memory::gauge::Gauge;
 use simurgh_store::services;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +26,16 @@ const STEP: Duration = Duration::from_micros(500);
 /// While changes keep coming, the indexer looks for them at this interval instead of being woken for each.
 const LOOK: Duration = Duration::from_millis(1);
 
+/// Starts the walk for these indexes. That task reads and evicts keys as a client does, which the actor cannot.
+type StartBuild = Box<dyn Fn(Arc<[Member]>) + Send>;
+
 struct Indexer {
-    node: Arc<Node>,
+    indexes: Arc<Indexes>,
+    memory: Arc<Gauge>,
+    configuration: Arc<Configuration>,
+    supervisor: Arc<Supervisor>,
+    hints: Arc<HintFiles>,
+    start_build: StartBuild,
     /// The index set at the last `Build`.
     known: Arc<IndexSet>,
     timer: ChildTask,
@@ -33,11 +43,22 @@ struct Indexer {
 
 /// Starts the actor and its tasks on `thread`. The node's data must be loaded.
 pub fn start_indexer(node: &Arc<Node>, thread: &Core) {
-    let Store { supervisor, indexes, .. } = &*node.store;
-    let indexer = Indexer { node: node.clone(), known: Arc::default(), timer: ChildTask::default() };
+    let supervisor = &node.store.supervisor;
+    let indexes = &node.store.indexes;
+    let hints = Arc::new(HintFiles::of(&node.store));
+    let indexer = Indexer {
+        indexes: indexes.clone(),
+        memory: node.store.memory.clone(),
+        configuration: node.configuration.clone(),
+        supervisor: supervisor.clone(),
+        hints: hints.clone(),
+        start_build: build_starter(node.clone()),
+        known: Arc::default(),
+        timer: ChildTask::default(),
+    };
     indexes.indexer.send_once(IndexerMessage::Apply);
     thread.spawn(supervisor.actor(services::INDEXER, &indexes.indexer, async { indexer }));
-    thread.spawn(supervisor.restarting(services::INDEX_HINTS, node.store.clone(), hints::keep_saving));
+    thread.spawn(supervisor.restarting(services::INDEX_HINTS, hints, hints::keep_saving));
     thread.spawn(supervisor.restarting(services::INDEX_EXPIRY, node.clone(), housekeeping::run));
     if node.store.layout.hasher.is_for_cluster() {
         thread.spawn(supervisor.restarting(services::CATALOG, node.clone(), catalog::follow_map));
@@ -45,14 +66,19 @@ pub fn start_indexer(node: &Arc<Node>, thread: &Core) {
     }
 }
 
+fn build_starter(node: Arc<Node>) -> StartBuild {
+    Box::new(move |members| {
+        core::spawn(node.store.supervisor.task(services::INDEX_BUILD, build::run(node.clone(), members)));
+    })
+}
+
 impl Actor for Indexer {
     type Message = IndexerMessage;
 
     async fn handle(&mut self, message: IndexerMessage) {
-        let indexes = &self.node.store.indexes;
         match message {
             IndexerMessage::Build => self.begin_builds(),
-            IndexerMessage::Rest if indexes.begin_rest() => {}
+            IndexerMessage::Rest if self.indexes.begin_rest() => {}
             IndexerMessage::Apply | IndexerMessage::Rest => self.apply().await,
         }
     }
@@ -60,12 +86,12 @@ impl Actor for Indexer {
 
 impl Indexer {
     async fn apply(&mut self) {
-        let Store { indexes, memory, configuration, .. } = &*self.node.store;
+        let indexes = &self.indexes;
         if indexes.end_rest() {
             rarely!(IndexerLagged if indexes.has_work(), simurgh_kernel::time::sleep(50 * LOOK).await);
         }
-        indexes.backlog.set_memory_max(configuration.current().config.max_memory_bytes as usize);
-        if indexes.step(memory) {
+        indexes.backlog.set_memory_max(self.configuration.current().config.max_memory_bytes as usize);
+        if indexes.step(&self.memory) {
             core::rest_after(STEP).await;
             indexes.give_way().await;
             indexes.indexer.send_once(IndexerMessage::Apply);
@@ -76,16 +102,15 @@ impl Indexer {
 
     /// Indexes that appear together share one walk over the keys.
     fn begin_builds(&mut self) {
-        let store = &self.node.store;
-        let index_set = store.indexes.index_set();
+        let index_set = self.indexes.index_set();
         let new: Vec<&Member> =
             index_set.places_changed_since(&self.known).filter_map(|place| index_set.members.get(&place)).collect();
         let unbuilt: Arc<[_]> = new.iter().copied().filter(|member| member.life.claim_walk()).cloned().collect();
         if !unbuilt.is_empty() {
-            core::spawn(store.supervisor.task(services::INDEX_BUILD, build::run(self.node.clone(), unbuilt)));
+            (self.start_build)(unbuilt);
         }
         for member in new.into_iter().filter(|member| member.definition.has_graph()) {
-            core::spawn(store.supervisor.task(services::INDEX_BUILD, hints::adopt(store.clone(), member.clone())));
+            core::spawn(self.supervisor.task(services::INDEX_BUILD, hints::adopt(self.hints.clone(), member.clone())));
         }
         self.known = index_set;
     }

@@ -100,7 +100,7 @@ pub struct StorageEngine {
     is_failing: AtomicBool,
     /// The backlog that a running checkpoint has taken at its cut.
     taken_backlog: Lock<Backlog>,
-    pub figures: EngineFigures,
+    pub figures: Arc<EngineFigures>,
 }
 
 #[derive(Default)]
