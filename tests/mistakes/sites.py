@@ -13,7 +13,7 @@ AREAS = {
     "migrations": "actors/replication/src/migration.rs actors/replication/src/slots cluster/src/migration",
     "pages": "storage/values/src/paged storage/keyspace/src/cold storage/commands/src/pages",
     "blocking": "storage/keyspace/src/blocking.rs storage/keyspace/src/wait_queues.rs "
-    "actors/node/src/client/blocking.rs actors/node/src/execution/blocking.rs",
+    "actors/node/src/client/blocking.rs actors/node/src/execution/commit/blocking.rs",
 }
 
 CONDITION = re.compile(r"^(\s*(?:\} else )?(?:if|while) )(.*)( \{)$")

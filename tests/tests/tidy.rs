@@ -194,8 +194,14 @@ fn dependencies(table: &toml::Table) -> Vec<String> {
 
 #[test]
 fn no_import_circle_crosses_two_folders() {
-    for root in ["actors/system/src/", "actors/node/src/", "actors/store/src/", "storage/formats/src/", "cluster/src/"]
-    {
+    for root in [
+        "actors/system/src/",
+        "actors/node/src/",
+        "actors/node/src/execution/",
+        "actors/store/src/",
+        "storage/formats/src/",
+        "cluster/src/",
+    ] {
         let mut uses = module_graph(root);
         // Modules that use none of the rest, or that none of the rest uses, are in no circle.
         while let Some(free) = uses.keys().find(|module| {
@@ -211,15 +217,18 @@ fn no_import_circle_crosses_two_folders() {
 /// For each top-level module below `root`, the others that its code names. Test code is left out.
 fn module_graph(root: &str) -> BTreeMap<String, BTreeSet<String>> {
     let mut uses = BTreeMap::<String, BTreeSet<String>>::new();
+    // The path of `root` within its crate, as `words` spells it.
+    let folders = root.split_once("src/").unwrap().1;
+    let prefix = format!("crate : : {}", folders.replace('/', " : : "));
     for (name, text) in sources() {
         let Some(path) = name.strip_prefix(root) else { continue };
-        if path == "lib.rs" || path.contains("tests") || path.contains("fixture") {
+        if path == "lib.rs" || path == "mod.rs" || path.contains("tests") || path.contains("fixture") {
             continue;
         }
         let module = path.split(['/', '.']).next().unwrap();
         let depth = path.trim_end_matches("/mod.rs").split('/').count();
-        let code = words(product_tokens(&name, &text)).join(" ").replace(&"super : : ".repeat(depth), "crate : : ");
-        let named = code.split("crate : : ").skip(1).map(|rest| rest.split(' ').next().unwrap().to_owned());
+        let code = words(product_tokens(&name, &text)).join(" ").replace(&"super : : ".repeat(depth), &prefix);
+        let named = code.split(&prefix).skip(1).map(|rest| rest.split(' ').next().unwrap().to_owned());
         uses.entry(module.to_owned()).or_default().extend(named.filter(|used| used != module));
     }
     for (module, used) in &uses {

@@ -8,7 +8,7 @@ use simurgh_kernel::{process, random};
 use simurgh_node::access::last_guard;
 use simurgh_node::client::Client;
 use simurgh_node::client::blocking::call_blocking;
-use simurgh_node::execution::revocation::recheck_user;
+use simurgh_node::execution::admit::revocation::recheck_user;
 use simurgh_node::replies::bulk_array;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::{Categories, CommandSpec, Lookup, check_arity, top_level};

@@ -5,7 +5,7 @@
 
 use simurgh_kernel::fiber;
 use simurgh_node::client::Client;
-use simurgh_node::execution::script::turns::note_wait;
+use simurgh_node::execution::execute::suspension::note_wait;
 use simurgh_protocol::command::{migrate_keys, migrate_options};
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::number::parse_i64;

@@ -6,7 +6,7 @@ use simurgh_kernel::time;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
-use simurgh_node::execution::revocation::recheck_user;
+use simurgh_node::execution::admit::revocation::recheck_user;
 use simurgh_protocol::CommandError;
 use simurgh_store::control::group::OrderOutcome;
 use std::sync::atomic::Ordering::Relaxed;

@@ -6,7 +6,7 @@
 use crate::options::at_most;
 use simurgh_cluster::group::relay;
 use simurgh_node::client::Client;
-use simurgh_node::execution::slot_load::note_shard_messages;
+use simurgh_node::execution::count::slot_load::note_shard_messages;
 use simurgh_node::observers::Observers;
 use simurgh_node::observers::pubsub::{Published, Publisher};
 use simurgh_node::registry::subscriptions::SubscriptionKind;

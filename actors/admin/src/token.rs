@@ -5,7 +5,7 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
-use simurgh_node::execution::redirect::redirect;
+use simurgh_node::execution::admit::redirect::redirect;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::lineage::ReplicationId;

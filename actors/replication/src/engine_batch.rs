@@ -7,7 +7,7 @@ use simurgh_cluster::replication::StreamCommands;
 use simurgh_node::Node;
 use simurgh_node::execution::eviction::make_room;
 use simurgh_node::execution::primary::PrimarySession;
-use simurgh_node::execution::primary_keys::keys_of_batch;
+use simurgh_node::execution::primary::keys::keys_of_batch;
 use simurgh_protocol::knobs::Knob;
 use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::persistence::engine::{Loads, StorageEngine, fetch_pages, fetch_pinned, fetch_small};

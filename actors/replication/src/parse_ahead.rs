@@ -7,7 +7,7 @@ use simurgh_cluster::replication::{BatchOutline, CommandSplitter, StreamCommands
 use simurgh_kernel::core;
 use simurgh_kernel::sync::mpsc;
 use simurgh_node::Node;
-use simurgh_node::execution::primary_run::CommandLookup;
+use simurgh_node::execution::primary::run::CommandLookup;
 use simurgh_protocol::command::{Categories, Lookup};
 use simurgh_storage::rdb::missing::MissingKey;
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use simurgh_kernel::sim_hooks;
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::session::ImportSession;
-use simurgh_node::execution::routing::check_encryption;
+use simurgh_node::execution::admit::routing::check_encryption;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted, rarely};

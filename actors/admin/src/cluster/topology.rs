@@ -4,7 +4,7 @@ use super::{find_node, migrations, view};
 use simurgh_cluster::group::{GroupView, SlotMap, cluster_id};
 use simurgh_group::announced_ports;
 use simurgh_node::client::Client;
-use simurgh_node::execution::routing::client_route;
+use simurgh_node::execution::admit::routing::client_route;
 use simurgh_node::replies::{bulk_array, text_field};
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{Args, CommandError, Reply};

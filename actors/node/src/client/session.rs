@@ -210,7 +210,7 @@ pub struct RouteState {
     pub hears_majority: bool,
 }
 
-/// A migration that a client brings (`execution/slot_import.rs`).
+/// A migration that a client brings (`execution/admit/slot_import.rs`).
 #[derive(Debug)]
 pub struct ImportSession {
     pub cluster: GroupId,

@@ -65,7 +65,7 @@ impl BatchState {
     }
 }
 
-/// Where the next request runs (`execution/long_command.rs`).
+/// Where the next request runs (`execution/execute/long_command.rs`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RunsOn {
     /// On the thread that holds its shards.

@@ -9,7 +9,7 @@
 //! | has had its effect, and replies later | [`LateReply`] | SAVE, WAIT |
 //! | has its reply | [`Pending::wait`] | the empty snapshot of a script's FLUSHALL |
 //!
-//! A blocking command is no such wait, because other clients run it: see `execution/blocking.rs`.
+//! A blocking command is no such wait, because other clients run it: see `execution/commit/blocking.rs`.
 
 use crate::client::Client;
 use crate::client::deferred::DeferredRead;

@@ -9,53 +9,32 @@
 //! timer, eviction ──────────────┘
 //! ```
 //!
-//! The origins differ by their `Rules` (`client/rules.rs`). `batch` takes the shards for a client's requests and drives
-//! them along this way. `run` is the same way for runs of ordinary data commands, which `admit_run` checks together.
-//! `hold` has the one place where a request ends, and the one where a hold ends.
+//! The origins differ by their `Rules` (`client/rules.rs`). A module may import only the modules below it in this table.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `primary` | a primary's commands on a replica |
+//! | `detached` | a client's state as commands, for an upgrade |
+//! | `hold` | taking shards for a client's requests, and driving those through the steps below |
+//! | `plugin` | the commands of plug-ins |
+//! | `script` | scripts and functions |
+//! | `execute` | one request or command, and the loop for a run of ordinary data commands |
+//! | `commit` | passing changes on; blocked commands; the end of a request and of a hold |
+//! | `count` | statistics of finished commands |
+//! | `admit` | every check that may refuse a command, or put it off |
+//! | `eviction` | making room in memory |
+//! | `handler`, `needs`, `request_size` | the call of a handler; the shards that a request needs; its size |
 
 pub mod admit;
-pub mod batch;
-pub mod cases;
 pub mod commit;
-pub mod eviction;
-pub mod plugin;
-pub mod script;
-
-mod accounting;
-mod admit_run;
-pub mod blocking;
+pub mod count;
 pub mod detached;
-mod dropping;
-mod execute;
-mod flush;
-mod hold;
-mod hot_keys;
-mod local_expiry;
-mod long_command;
-mod owed_turns;
-mod partners;
-pub mod permission;
-mod plain;
-pub mod prefetch;
+pub mod eviction;
+pub mod execute;
+mod handler;
+pub mod hold;
+mod needs;
+pub mod plugin;
 pub mod primary;
-pub mod primary_keys;
-pub mod primary_run;
-mod queued;
-pub mod redirect;
-mod refusal;
-pub mod residence;
-mod resident_reads;
-pub mod revocation;
-mod role_rules;
-mod route_wait;
-pub mod routing;
-mod run;
-mod shared_reads;
-mod slide;
-pub(crate) mod slot_import;
-pub mod slot_load;
-mod unwritten;
-mod user_limits;
-mod view;
-pub(crate) mod walk;
-mod wide_hold;
+mod request_size;
+pub mod script;

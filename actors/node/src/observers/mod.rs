@@ -58,7 +58,7 @@ impl Observers {
         }
     }
 
-    /// Takes the changed keys and keyspace events out of `effects` and sends them. Only `execution/commit.rs` calls this.
+    /// Takes the changed keys and keyspace events out of `effects` and sends them. Only `execution/commit/mod.rs` calls this.
     pub fn announce(
         &self,
         live: &ActiveSettings,

@@ -10,7 +10,7 @@
 //! | `last_slot` | lets a group that has given away its last slot join the taker |
 //! | `libraries` | loads the function libraries that all groups share |
 //!
-//! A migration's target needs no task: the source is its client (`execution/slot_import.rs`).
+//! A migration's target needs no task: the source is its client (`execution/admit/slot_import.rs`).
 
 mod changes;
 mod export;

@@ -4,7 +4,7 @@ use super::wire::{Share, Side, Slots};
 use simurgh_cluster::OpenSlot;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
-use simurgh_node::execution::routing;
+use simurgh_node::execution::admit::routing;
 use simurgh_protocol::{CommandError, HashSlot, SlotSet};
 use simurgh_search::Definition;
 

@@ -14,7 +14,7 @@ use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_node::client::label_query::{ReadCheck, can_answer_alone, on_worker};
-use simurgh_node::execution::routing::check_encryption;
+use simurgh_node::execution::admit::routing::check_encryption;
 use simurgh_node::readers::ReadWork;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection, TOO_MANY_VALUES};

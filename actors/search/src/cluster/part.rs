@@ -11,7 +11,7 @@ use crate::words::OwnedWords;
 use serde::{Deserialize, Serialize};
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
-use simurgh_node::execution::routing::check_encryption;
+use simurgh_node::execution::admit::routing::check_encryption;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_search::{Counts, Merge, Part, Portion, Scope, SearchError, Settings, Statistics};
 use simurgh_storage::Shards;

@@ -3,7 +3,7 @@
 use super::Connection;
 use simurgh_kernel::core;
 use simurgh_node::Registered;
-use simurgh_node::execution::blocking::leave_shards;
+use simurgh_node::execution::commit::blocking::leave_shards;
 use simurgh_protocol::sometimes;
 use std::pin::Pin;
 

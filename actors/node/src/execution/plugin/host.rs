@@ -5,8 +5,8 @@ use super::patch::{Patch, overlay};
 use super::turns::PluginTurns;
 use crate::client::Client;
 use crate::execution::admit::Admission;
-use crate::execution::execute::HandlerCall;
-use crate::execution::permission::note_refusal;
+use crate::execution::admit::permission::note_refusal;
+use crate::execution::handler::HandlerCall;
 use simurgh_kernel::sim_hooks;
 use simurgh_protocol::command::{
     Command, CommandFlags, CommandTraits, DataCommand, Lookup, Senders, check_arity, with_name,

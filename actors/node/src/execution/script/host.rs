@@ -5,8 +5,8 @@
 use crate::client::Client;
 use crate::client::state::ScriptRules;
 use crate::execution::admit::Admission;
-use crate::execution::permission::note_refusal;
-use crate::execution::routing::{Router, ScriptSlots};
+use crate::execution::admit::permission::note_refusal;
+use crate::execution::admit::routing::{Router, ScriptSlots};
 use crate::execution::script::watchdog::ScriptWatchdog;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Naming, check_arity, lookup, with_name};

@@ -2,7 +2,6 @@
 
 mod host;
 mod reach;
-pub mod turns;
 pub(super) mod watchdog;
 
 use crate::client::Client;

@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::client::state::NodeHandle;
-use crate::execution::script::turns::note_wait;
+use crate::execution::execute::suspension::note_wait;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{fiber, time};
 use simurgh_protocol::{ShardSet, planted, sometimes};
@@ -121,7 +121,7 @@ impl Drop for ScriptWatchdog {
 impl Watchdog for ScriptWatchdog {
     fn is_killed(&self) -> bool {
         let script = self.take_turns();
-        // A node that stops waits for no script. One that has changed data is left suspended instead (`turns.rs`).
+        // A node that stops waits for no script. One that has changed data is left suspended instead (`hold/fibers.rs`).
         let is_killed = script.is_killed.load(Ordering::Acquire)
             || (self.node.store.shutdown.is_asked() && script.decide(ScriptFate::Killed));
         planted!(HalfAtShutdown if self.node.store.shutdown.is_asked(), return true);
