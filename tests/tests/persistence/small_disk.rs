@@ -126,12 +126,13 @@ fn set_large(client: &mut simurgh_tests::client::TestClient, keys: std::ops::Ran
 #[test]
 #[ignore = "needs user namespaces"]
 fn large_groups_leave_the_room_of_a_rewrite() {
-    for clients in [8, 30] {
+    for (clients, save_points) in [(8, ""), (30, ""), (8, "1 1"), (30, "1 1")] {
         let disk = SmallFileSystem::mount("groups", 8);
         let mut server = disk.start_server(&["--rdbcompression", "no"]);
         assert!(set_large(&mut connect(&server), 0..200));
         // An early rewrite may still run.
         wait_for_reply(&mut connect(&server), "SAVE", "OK");
+        assert_eq!(ask(&mut connect(&server), &["CONFIG", "SET", "save", save_points]), "OK");
         std::thread::scope(|scope| {
             for mut client in (0..clients).map(|_| connect(&server)) {
                 // Writes may be refused while a new base stands in for a group.

@@ -39,7 +39,12 @@ impl AofWriter {
     /// Looks again before a sealed group is written, because it may have grown since the last look.
     #[cold]
     pub(super) async fn look_before_group(&mut self, group: &[u8]) {
-        let room = DiskRoom::measure(&self.store, group.len() as u64).await;
+        let mut room = DiskRoom::measure(&self.store, group.len() as u64).await;
+        // A running rewrite soon makes room, unless it waits for this group.
+        if self.must_leave_room(room) && self.cut.is_none() {
+            let _ = time::timeout(PATIENCE, until_rewritten(&self.store)).await;
+            room = DiskRoom::measure(&self.store, group.len() as u64).await;
+        }
         self.is_disk_small = room.is_some_and(|room| room.is_small());
         if self.must_leave_room(room) {
             self.store.log.note_unwritten(group, self.sealer.position(), &self.store.layout.hasher);

@@ -88,7 +88,7 @@ impl PendingSnapshot {
             plan,
             began_ms: now_ms,
             keys_total: keys,
-            written_bytes: 0.into(),
+            length: Default::default(),
         };
         let (begun, waits) = Self::register(store, all, active, transfer);
         Some((PendingSnapshot { hints, cold: Lock::new(cold), ..begun }, waits))

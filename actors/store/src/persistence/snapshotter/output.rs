@@ -1,6 +1,7 @@
 //! Where the bytes of a snapshot go: a file or replicas' links. The snapshot advances only as fast as they are taken.
 
 use super::cut::PendingSnapshot;
+use super::queue::SnapshotLength;
 use super::{SnapshotError, SnapshotJob};
 use crate::persistence::Store;
 use crate::shard::snapshot::PIECE;
@@ -12,7 +13,6 @@ use simurgh_protocol::planted;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::rdb::write::{RdbOrigin, Replicated};
 use simurgh_storage::snapshot::{RdbDialect, SnapshotFile, SnapshotHeader, SnapshotPiece};
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The file is synced after this many bytes, which keeps the final sync short.
@@ -58,7 +58,7 @@ pub(super) struct SnapshotOutput<'a> {
     whole: FileChecksum,
     unsynced: u64,
     syncs_on_the_way: bool,
-    written_bytes: &'a AtomicU64,
+    length: &'a SnapshotLength,
 }
 
 impl<'a> SnapshotOutput<'a> {
@@ -82,8 +82,8 @@ impl<'a> SnapshotOutput<'a> {
         let (mut header, mut whole) = (Vec::new(), FileChecksum::default());
         let frame = write_header(store, begun, &mut header);
         target.append(header, Sync::No, &mut whole).await?;
-        let written_bytes = &begun.active.written_bytes;
-        Ok(Self { target, frame, piece: SnapshotPiece::default(), whole, unsynced: 0, syncs_on_the_way, written_bytes })
+        let length = &begun.active.length;
+        Ok(Self { target, frame, piece: SnapshotPiece::default(), whole, unsynced: 0, syncs_on_the_way, length })
     }
 
     /// Writes the keys in the piece.
@@ -98,8 +98,9 @@ impl<'a> SnapshotOutput<'a> {
         if self.syncs_on_the_way && self.unsynced >= Knob::SnapshotSync.or(SYNCED_BYTES) {
             (sync, self.unsynced) = (Sync::Data, 0);
         }
+        self.length.begun.store(self.whole.bytes + bytes.len() as u64, Relaxed);
         self.piece.bytes = self.target.append(bytes, sync, &mut self.whole).await?;
-        self.written_bytes.store(self.whole.bytes, Relaxed);
+        self.length.written.store(self.whole.bytes, Relaxed);
         Ok(())
     }
 

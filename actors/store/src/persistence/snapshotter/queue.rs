@@ -48,8 +48,16 @@ pub struct ActiveSnapshot {
     pub plan: Arc<SnapshotPlan>,
     pub began_ms: i64,
     pub keys_total: u64,
-    /// The length of its file so far.
-    pub written_bytes: AtomicU64,
+    pub length: SnapshotLength,
+}
+
+/// The bytes in the file of a running snapshot.
+#[derive(Debug, Default)]
+pub struct SnapshotLength {
+    /// Without the piece that is being written.
+    pub written: AtomicU64,
+    /// With that piece.
+    pub begun: AtomicU64,
 }
 
 /// The history of one kind of snapshot.

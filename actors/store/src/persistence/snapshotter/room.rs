@@ -1,10 +1,11 @@
 //! A rewrite for a disk that runs short. By growth alone, the log of a small data set would fill a small disk and stay there.
 
-use super::{SnapshotJob, SnapshotMessage, Snapshots};
+use super::{ActiveSnapshot, SnapshotJob, SnapshotMessage, Snapshots};
 use crate::persistence::{AofLocation, Store};
 use crate::shard::ShardMessage;
 use crate::stream::log::AofStage;
 use simurgh_storage::aof::manifest::temporary_name;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Room for the manifest, the next increment and the ends of blocks.
@@ -31,10 +32,61 @@ pub(crate) struct DiskRoom {
     queued_bytes: u64,
     /// What a rewrite would write. The file and the memory of the data both exceed that, as a rule.
     needed_bytes: u64,
-    /// How much of that a running rewrite has written. `None` without one, and for a checkpoint.
-    rewritten_bytes: Option<u64>,
-    /// What a running save has taken, and gives back by replacing the last snapshot.
-    lent_bytes: u64,
+    /// What a running rewrite has written of that, or what a running save gives back by replacing the last snapshot.
+    lent: Lent,
+    /// What a running save has yet to take for good, because it replaces no snapshot.
+    owed_bytes: u64,
+    is_rewriting: bool,
+}
+
+/// Room that a running snapshot has taken. The snapshot grows or ends while the free space is read, so only bounds are known.
+#[derive(Clone, Copy, Debug, Default)]
+struct Lent {
+    least_bytes: u64,
+    most_bytes: u64,
+}
+
+impl Lent {
+    async fn measure(store: &Store) -> Self {
+        if let Some(rewrite) = running_rewrite(store) {
+            return Self::to_rewrite(store, &rewrite);
+        }
+        let bytes = RunningSave::measure(store).await.map_or(0, |save| save.last_bytes.min(save.written_bytes));
+        Self { least_bytes: bytes, most_bytes: bytes }
+    }
+
+    fn to_rewrite(store: &Store, rewrite: &ActiveSnapshot) -> Self {
+        // The job outlasts its temporary file, which is deleted after a failure and becomes the base otherwise.
+        let has_former_increments = store.files.aof_earlier_size.load(Relaxed) > base_bytes(store);
+        if !has_former_increments {
+            return Self::default();
+        }
+        let least_bytes = if rewrite.plan.is_cancelled() { 0 } else { rewrite.length.written.load(Relaxed) };
+        Self { least_bytes, most_bytes: rewrite.length.begun.load(Relaxed) }
+    }
+
+    /// The bounds for any moment between two measurements.
+    fn until(self, later: Self) -> Self {
+        Self { least_bytes: self.least_bytes.min(later.least_bytes), most_bytes: self.most_bytes.max(later.most_bytes) }
+    }
+}
+
+/// The lengths of a running save's file, and of the snapshot that it replaces.
+struct RunningSave {
+    written_bytes: u64,
+    last_bytes: u64,
+}
+
+impl RunningSave {
+    async fn measure(store: &Store) -> Option<Self> {
+        if !store.snapshots.status().is_active(SnapshotJob::Save) {
+            return None;
+        }
+        let name = store.configuration.current().config.names.db_file_name.clone();
+        let written_bytes = store.disk.length(&temporary_name(&name)).await.unwrap_or(0);
+        let last_bytes = store.disk.length(&name).await.unwrap_or(0);
+        Some(Self { written_bytes, last_bytes })
+    }
 }
 
 impl DiskRoom {
@@ -44,19 +96,21 @@ impl DiskRoom {
         if store.configuration.current().config.auto_rewrite_percentage == 0 {
             return None;
         }
-        // Read before the free space, so that no byte counts as both written and free.
-        let rewritten_bytes = rewritten_bytes(store);
-        let lent_bytes = lent_bytes(store).await;
+        let lent_before = Lent::measure(store).await;
         let free_bytes = store.disk.free_bytes(&AofLocation::of(store).folder).await.ok()?;
+        let lent = lent_before.until(Lent::measure(store).await);
+        let is_rewriting = running_rewrite(store).is_some();
         let base_bytes = base_bytes(store);
         let queued_bytes = group_bytes + store.log.queued_bytes() as u64;
         let may_rewrite = store.log.stage() == AofStage::On && !store.commitment.may_be_cut();
         let grown_bytes = if may_rewrite { store.files.bytes().saturating_sub(base_bytes) + queued_bytes } else { 0 };
         let needed_bytes = base_bytes + grown_bytes;
         let mut room =
-            Self { free_bytes, base_bytes, grown_bytes, queued_bytes, needed_bytes, rewritten_bytes, lent_bytes };
+            Self { free_bytes, base_bytes, grown_bytes, queued_bytes, needed_bytes, lent, owed_bytes: 0, is_rewriting };
         if room.is_short() || room.is_small() {
             room.needed_bytes = room.needed_bytes.min(data_bytes(store));
+            let first_save = RunningSave::measure(store).await.filter(|save| save.last_bytes == 0);
+            room.owed_bytes = first_save.map_or(0, |save| room.needed_bytes.saturating_sub(save.written_bytes));
         }
         Some(room)
     }
@@ -71,20 +125,28 @@ impl DiskRoom {
         (self.free_bytes / STEPS).clamp(STEP_BYTES_MIN, STEP_BYTES_MAX)
     }
 
-    /// The room for a new base: the free space, what that base has already taken, and what the save before it gives back.
+    /// The room that a new base has at least: the free space, what that base has already taken, and what the save before it gives back.
     fn room_bytes(&self) -> u64 {
-        self.free_bytes + self.rewritten_bytes.unwrap_or(0) + self.lent_bytes
+        self.free_bytes + self.lent.least_bytes
+    }
+
+    /// What remains of that room after a running save.
+    fn lasting_bytes(&self) -> u64 {
+        self.room_bytes().saturating_sub(self.owed_bytes)
+    }
+
+    /// A rewrite that may fit is worth trying, because further records would leave it less room.
+    fn may_fit(&self) -> bool {
+        self.free_bytes + self.lent.most_bytes > self.needed_bytes + SLACK_BYTES
     }
 
     fn is_short(&self) -> bool {
-        self.room_bytes() < self.needed_bytes / 2 * 3 + self.grown_bytes + 2 * self.queued_bytes
+        self.lasting_bytes() < self.needed_bytes / 2 * 3 + self.grown_bytes + 2 * self.queued_bytes
     }
 
     /// Whether a rewrite would fit, would free room, and should not be put off.
     pub fn wants_rewrite(&self) -> bool {
-        self.is_short()
-            && self.room_bytes() > self.needed_bytes + SLACK_BYTES
-            && self.grown_bytes >= SLACK_BYTES.max(self.base_bytes / GROWTH_SHARE_MIN)
+        self.is_short() && self.may_fit() && self.grown_bytes >= SLACK_BYTES.max(self.base_bytes / GROWTH_SHARE_MIN)
     }
 
     /// The room to keep for a rewrite, which would free much more than it takes. 0 if there is no need, or no room.
@@ -98,9 +160,9 @@ impl DiskRoom {
     /// Whether further records would soon take the room of that rewrite.
     pub fn is_tight(&self) -> bool {
         let margin_bytes =
-            if self.rewritten_bytes.is_some() { self.needed_bytes / 8 + 2 * SLACK_BYTES } else { self.grown_bytes / 2 };
+            if self.is_rewriting { self.needed_bytes / 8 + 2 * SLACK_BYTES } else { self.grown_bytes / 2 };
         // As many records may be queued again before the next look.
-        self.room_bytes() < self.needed_bytes + margin_bytes + 2 * self.queued_bytes
+        self.lasting_bytes() < self.needed_bytes + margin_bytes + 2 * self.queued_bytes
     }
 
     /// Whether the records until the next look would take the room of a rewrite that frees much. No later one would fit.
@@ -112,21 +174,9 @@ impl DiskRoom {
     }
 }
 
-fn rewritten_bytes(store: &Store) -> Option<u64> {
-    let rewrite = store.snapshots.status().running(SnapshotJob::Rewrite).filter(|it| !it.is_checkpoint)?.clone();
-    // The job outlasts its temporary file, which is deleted after a failure and becomes the base otherwise.
-    let has_former_increments = store.files.aof_earlier_size.load(Relaxed) > base_bytes(store);
-    let has_file = has_former_increments && !rewrite.plan.is_cancelled();
-    Some(if has_file { rewrite.written_bytes.load(Relaxed) } else { 0 })
-}
-
-async fn lent_bytes(store: &Store) -> u64 {
-    if !store.snapshots.status().is_active(SnapshotJob::Save) {
-        return 0;
-    }
-    let name = store.configuration.current().config.names.db_file_name.clone();
-    let last_bytes = store.disk.length(&name).await.unwrap_or(0);
-    last_bytes.min(store.disk.length(&temporary_name(&name)).await.unwrap_or(0))
+/// A checkpoint does not count: its base is only a marker.
+fn running_rewrite(store: &Store) -> Option<Arc<ActiveSnapshot>> {
+    store.snapshots.status().running(SnapshotJob::Rewrite).filter(|rewrite| !rewrite.is_checkpoint).cloned()
 }
 
 /// The length of the base alone. `bytes_at_base` also has the records that came during its rewrite, or before the start.
@@ -162,9 +212,14 @@ mod tests {
             grown_bytes: grown_kib << 10,
             queued_bytes: 0,
             needed_bytes: needed_kib << 10,
-            rewritten_bytes: None,
-            lent_bytes: 0,
+            lent: Lent::default(),
+            owed_bytes: 0,
+            is_rewriting: false,
         }
+    }
+
+    fn lent(least_kib: u64, most_kib: u64) -> Lent {
+        Lent { least_bytes: least_kib << 10, most_bytes: most_kib << 10 }
     }
 
     #[test]
@@ -181,7 +236,7 @@ mod tests {
     fn a_running_rewrite_needs_room_only_for_the_rest_of_its_base() {
         let halfway = |grown| {
             let room = on_disk(64_000 - 12_000, 0, grown, 24_000);
-            DiskRoom { rewritten_bytes: Some(12_000 << 10), ..room }
+            DiskRoom { lent: lent(12_000, 12_000), is_rewriting: true, ..room }
         };
         assert!(!halfway(34_000).is_tight());
         assert!(halfway(38_000).is_tight() && !halfway(38_000).is_last_chance());
@@ -191,7 +246,26 @@ mod tests {
     fn a_rewrite_is_wanted_in_the_room_that_a_save_gives_back() {
         let beside_save = on_disk(4000, 2000, 1000, 2000);
         assert!(!beside_save.wants_rewrite());
-        assert!(DiskRoom { lent_bytes: 2000 << 10, ..beside_save }.wants_rewrite());
+        assert!(DiskRoom { lent: lent(2000, 2000), ..beside_save }.wants_rewrite());
+    }
+
+    #[test]
+    fn the_last_chance_is_seen_while_a_snapshot_grows_or_ends() {
+        let before_group = |free_kib: u64, lent| DiskRoom {
+            free_bytes: free_kib << 10,
+            queued_bytes: 800 << 10,
+            lent,
+            ..on_disk(8000, 2000, 2000, 2000)
+        };
+        assert!(before_group(1400, lent(0, 0).until(lent(0, 1000))).is_last_chance());
+        assert!(before_group(2400, lent(2000, 2000).until(lent(0, 0))).is_last_chance());
+    }
+
+    #[test]
+    fn a_first_save_counts_against_the_room_before_it_has_taken_it() {
+        let beside_save = on_disk(8000, 2000, 1200, 2000);
+        assert!(!beside_save.wants_rewrite());
+        assert!(DiskRoom { owed_bytes: 2000 << 10, ..beside_save }.wants_rewrite());
     }
 
     #[test]

@@ -71,7 +71,7 @@ impl StorageEngine {
             plan,
             began_ms: time::wall_ms(),
             keys_total,
-            written_bytes: 0.into(),
+            length: Default::default(),
         };
         // Whoever finds no backlog must find the checkpoint.
         let (begun, ended) = PendingSnapshot::register(store, all, active, None);
