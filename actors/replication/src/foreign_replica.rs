@@ -89,13 +89,16 @@ impl<'a> ReplicaLink<'a> {
         self.profile.is_foreign_server() && self.node.scripting.plugins_version() != 0
     }
 
+    /// A tool that reads changes listens nowhere, and announces the port of its connection. It applies no command.
+    fn is_tool(&self) -> bool {
+        matches!(&self.client.address.remote, Address::Tcp(remote) if remote.port() == self.profile.port)
+    }
+
     /// Asks the replica for a command, unless its handshake has told.
     pub(super) fn support_of(&self, command: &'static CommandSpec) -> impl Future<Output = Support> + use<'a> {
         let node = self.node;
-        let remote = &self.client.address.remote;
-        let target = ProbeTarget::of(remote, &self.profile);
-        // A tool that reads changes listens nowhere, and announces the port of its connection. It applies no command.
-        let is_tool = matches!(remote, Address::Tcp(remote) if remote.port() == self.profile.port);
+        let target = ProbeTarget::of(node, self.client, &self.profile);
+        let is_tool = self.is_tool();
         let reads_field_expiry = self.profile.field_expiry() != FieldExpirySupport::Unknown;
         let is_presumed = (reads_field_expiry && command.docs.group == "hash")
             || ((reads_field_expiry || self.profile.is_valkey()) && command.name == "waitaof")
@@ -117,22 +120,21 @@ impl<'a> ReplicaLink<'a> {
         self.node.store.scripting.explain_unloadable(self.profile.is_valkey())
     }
 
-    /// Asks the replica for a database. One that gives no answer is trusted, because a password would otherwise bar it for good.
+    /// Asks the replica for a database. One that gives no answer is taken to have the usual number.
     pub(super) async fn explain_missing_database(&mut self, number: u64) -> Result<Option<String>, LinkError> {
-        if self.watch.as_ref().is_none_or(|watch| number <= watch.settled_database) {
+        if self.watch.as_ref().is_none_or(|watch| number <= watch.settled_database) || self.is_tool() {
             return Ok(None);
         }
-        let target = ProbeTarget::of(&self.client.address.remote, &self.profile);
+        let target = ProbeTarget::of(self.node, self.client, &self.profile);
         let settled = match self.wait(Box::pin(has_database(self.node, target, number))).await? {
             Some(true) => number,
             Some(false) => return Ok(Some(format!("this replica lacks database {number}"))),
             None if number <= USUAL_LAST_DATABASE => USUAL_LAST_DATABASE,
             None => {
-                tracing::warn!(
-                    "Database {number} is in use, and a replica's port does not tell whether it has that many. Give it \
-                     this server's `databases`, or it misplaces writes"
-                );
-                u64::MAX
+                return Ok(Some(format!(
+                    "this replica's port does not tell the primary whether it has database {number} (the primary logs in \
+                     there with its masterauth)"
+                )));
             }
         };
         if let Some(watch) = &mut self.watch {

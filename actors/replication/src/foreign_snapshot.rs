@@ -47,7 +47,7 @@ impl ReplicaLink<'_> {
         }
         let highest = self.node.store.shards.suspend().await.survey().highest_database.unwrap_or(0);
         let lack = self.explain_missing_database(highest as u64).await?;
-        Ok(lack.map(|why| format!("{why}, which has keys. Raise its setting `databases`")))
+        Ok(lack.map(|why| format!("{why}, which has keys. It needs the primary's setting `databases`")))
     }
 
     async fn find_unreadable(&mut self) -> Result<Option<String>, LinkError> {

@@ -157,6 +157,20 @@ fn a_replica_stops_before_a_database_that_it_lacks() {
 
 #[test]
 #[ignore = "needs the oracles"]
+fn a_replica_with_a_password_gets_a_high_database_only_once_it_can_be_asked() {
+    for program in ["redis-8.2", "valkey-9.1"] {
+        let mut primary = Peer::ours("--databases 32");
+        let mut replica = following(program, "--databases 20", &mut primary);
+        replica.ask("CONFIG SET requirepass secret");
+        replica.ask("AUTH secret");
+        let unasked = ("COPY n n DB 19", "does not tell the primary whether it has database 19");
+        assert_stops_before(&mut primary, &mut replica, unasked, "CONFIG SET masterauth secret");
+        assert_stops_before(&mut primary, &mut replica, ("COPY n n DB 20", "lacks database 20"), "FLUSHALL");
+    }
+}
+
+#[test]
+#[ignore = "needs the oracles"]
 fn only_valkey_gets_a_library_that_loads_with_the_name_server() {
     let load = |body: &str| format!(r##"FUNCTION LOAD REPLACE "#!lua name=l\n{body}""##);
     let direct = load("server.register_function('f', function() return 1 end)");
