@@ -62,6 +62,8 @@ async fn until_failure(plan: CustomPlan, configuration: Configuration, trace: Tr
 }
 
 async fn direct(world: SimWorld, plan: CustomPlan, configuration: Configuration) {
+    // A workload may send any command.
+    world.allow_outdated_logs();
     if let Err(failure) = try_settings(&world, &configuration).await {
         return report::fail(&world, failure);
     }

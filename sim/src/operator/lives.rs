@@ -34,6 +34,7 @@ struct Operator {
 
 /// Runs all lives, then tells the other clients to end. The last life goes on serving them.
 pub async fn run(world: SimWorld) {
+    world.allow_outdated_logs();
     let seed = world.options.seed;
     let (platter, random) = (world.primary().platter.clone(), SeededRandom::of(seed, "operator's lives"));
     platter.set_faults(DiskFaults::default());

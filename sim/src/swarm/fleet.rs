@@ -88,6 +88,9 @@ impl Fleet {
     /// Draws the settings and the topology.
     pub fn draw(world: &SimWorld) -> Arc<Self> {
         let mut random = SeededRandom::of(world.options.seed, "fleet");
+        if world.options.swarm.has(ConfigKey::AppendOnly) {
+            world.allow_outdated_logs();
+        }
         let mut state = FleetState::default();
         let mut members = Vec::new();
         for node in 0..world.nodes.len() {
