@@ -26,6 +26,24 @@ impl ContainerMemory {
         Self { limit_bytes, room_bytes: most_bytes.min(limit_bytes / 4 * 3), most_bytes }
     }
 
+    /// With more memory in use, the kernel may act at any moment. It lies halfway into the allocator's eighth.
+    #[must_use]
+    pub fn brink_bytes(self) -> u64 {
+        self.most_bytes + self.most_bytes / 14
+    }
+
+    /// So much fits above the brink. A request or all clients that take less are never blamed for a full container.
+    #[must_use]
+    pub fn trifle_bytes(self) -> u64 {
+        self.limit_bytes / 32
+    }
+
+    /// The most data beside which a replica loads a snapshot. The new data may fill the room, and half of the rest is for buffers.
+    #[must_use]
+    pub fn second_copy_bytes(self) -> u64 {
+        (self.limit_bytes - self.room_bytes) / 2
+    }
+
     /// The limit in force under this `maxmemory`. A chosen value stands, unless the kernel would act first.
     #[must_use]
     pub fn bound(self, max_memory_bytes: u64) -> u64 {

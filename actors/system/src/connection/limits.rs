@@ -5,7 +5,8 @@
 //!   sent, and the size of Redis's fixed reply buffer is not counted. The soft limit applies to the bytes left after a
 //!   send.
 //! - **Before authentication**: 1 KiB of output, so that a client without the password cannot fill memory (CVE-2025-21605).
-//! - **All clients together**: `maxmemory-clients`; the largest is disconnected first, by powers of two as in Redis.
+//! - **All clients together**: `maxmemory-clients`; the largest is disconnected first, by powers of two as in Redis. A container
+//!   that runs out of memory does the same.
 //!
 //! Redis keeps executing for a client that does not read. Here execution pauses at 1 MiB of pending output: requests
 //! stay in the read buffer and the socket until the client reads again. With a configured limit, execution continues
@@ -19,6 +20,7 @@ use simurgh_node::client::output::OUTPUT_UNCOUNTED;
 use simurgh_node::registry::limits::{clients_max, output_limit};
 use simurgh_node::registry::line::line;
 use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::config::ContainerMemory;
 use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -116,6 +118,25 @@ fn recount(node: &Node, client: &Client, buffers: u64, max: i64) {
     let sum = node.clients.memory.fetch_add(memory as i64 - before as i64, Relaxed) + memory as i64 - before as i64;
     if max > 0 && sum > max {
         node.clients.evict_clients(max);
+    }
+    if let Some(container) = client.live().settings.container
+        && memory > before
+        && sum > container.trifle_bytes() as i64
+    {
+        keep_within_container(node, client, container, sum);
+    }
+}
+
+/// Closes the largest clients before their buffers, which take `sum` bytes, make the kernel kill the process.
+#[cold]
+fn keep_within_container(node: &Node, client: &Client, container: ContainerMemory, sum: i64) {
+    let Some(allocated) = node.store.memory.allocated_bytes() else { return };
+    // What a request brings is soon in the keyspace and in the log too.
+    let copies =
+        2 * (client.incoming.pending_bytes() + client.incoming.wanted_room() + client.session.transaction_memory());
+    let excess = ((allocated + copies) as u64).saturating_sub(container.brink_bytes());
+    if excess > 0 {
+        node.clients.evict_clients((sum - excess as i64).max(container.trifle_bytes() as i64));
     }
 }
 

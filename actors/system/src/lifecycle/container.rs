@@ -1,7 +1,7 @@
 //! Follows the container's limit of memory, which may change while the node runs.
 
 use super::core_count;
-use simurgh_kernel::process;
+use simurgh_kernel::{process, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::{Config, ContainerMemory};
 
@@ -14,10 +14,17 @@ pub fn container_memory(config: &Config) -> Option<ContainerMemory> {
     process::container_memory_limit().map(|limit| ContainerMemory::new(limit, core_count(config)))
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct ContainerWatch {
     /// The monotonic second of the next look.
     due_second: u64,
+}
+
+impl Default for ContainerWatch {
+    /// The start has just read the limit.
+    fn default() -> Self {
+        Self { due_second: time::monotonic_ns() / 1_000_000_000 + LOOK_SECONDS }
+    }
 }
 
 impl ContainerWatch {
@@ -28,13 +35,14 @@ impl ContainerWatch {
         }
         self.due_second = second + LOOK_SECONDS;
         let live = node.configuration.current();
-        let limit = process::container_memory_limit();
-        if limit == live.settings.container.map(|container| container.limit_bytes) {
+        let container = container_memory(&live.config);
+        let limit_of = |container: Option<ContainerMemory>| container.map(|container| container.limit_bytes);
+        if limit_of(container) == limit_of(live.settings.container) {
             return;
         }
         let _alone = node.configuration.changing.lock();
         let mut settings = node.configuration.current().settings.clone();
-        settings.container = container_memory(&live.config);
+        settings.container = container;
         let bytes = settings.config().max_memory_bytes;
         tracing::info!("the container's limit of memory has changed, so the maxmemory in force is {bytes}");
         node.configuration.replace(settings);
