@@ -21,7 +21,7 @@ fuzz_target!(|bytes: &[u8]| {
     let _ = (agreement.decode(&mut bytes.into()), SavedState::decode(bytes));
     // A checksum would stop the fuzzer, and no attacker.
     if let Ok(envelope) = agreement.decode_body(bytes) {
-        let frame = wire::encode(&envelope, wire::split_version(bytes).0);
+        let frame = wire::encode(&envelope, wire::split_version(bytes).unwrap().0);
         assert_eq!(agreement.decode(&mut frame[..].into()), Ok(Some(envelope)));
     }
     assert_eq!(stream_of([bytes, &[]]), stream_of(bytes.split_at(bytes.len() / 3).into()));

@@ -109,7 +109,6 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         announced: announced(values)?,
         requires_coverage: values.on(ConfigKey::ClusterRequireFullCoverage),
         refuses_failover: cluster.is_some() && values.on(ConfigKey::ClusterReplicaNoFailover),
-        wants_tls: values.on(ConfigKey::TlsCluster) && !values.on(ConfigKey::TlsReplication),
         versions: VersionRange::OFFERED,
         nodes_file: None,
         secret_seed: SecretKey::default(),

@@ -104,7 +104,6 @@ async fn follow(
     let mut differences = Differences::default();
     differences.add_losses(&compared.losses, accepted);
     differences.compare(&original, &copy, accepted);
-    differences.add_old_replica(&original, &copy, accepted);
     differences.add_unknown_commands(&copy, pair.target.unknown_among(&original.used_commands).await?.as_deref());
     if obstacle_to_failover(&pair, &original).is_none() {
         differences.add_failover_needs(&original, &copy);

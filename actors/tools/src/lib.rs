@@ -39,6 +39,7 @@ mod program_names;
 mod question;
 mod rebuild_manifest;
 mod redirect;
+pub mod release;
 mod remote;
 mod reply_fields;
 mod seed;

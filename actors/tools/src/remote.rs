@@ -60,6 +60,11 @@ impl RemoteInfo {
         !self.text("simurgh_version").is_empty()
     }
 
+    /// Refuses a server of ours that is too old for this release's tools to fill it.
+    pub fn check_release(&self) -> Result<()> {
+        if self.is_simurgh() { crate::release::check_release(self.text("simurgh_version")) } else { Ok(()) }
+    }
+
     /// The memory that counts against `maxmemory`.
     pub fn counted_memory(&self) -> u64 {
         self.number("used_memory").saturating_sub(self.number("mem_not_counted_for_evict"))

@@ -52,7 +52,7 @@ impl UserFile {
         Self::parse(STATE_FILE, &lines.join(&b'\n'))
     }
 
-    /// The users of a cluster's node. Warns if the node does not name the deleted ones, as a node of 0.4.0 does not.
+    /// The users of a cluster's node. Warns if the node refuses to name the deleted ones.
     pub async fn of_cluster(server: &mut RemoteServer, out: &mut dyn Write) -> Result<Self> {
         let listed = server.ask(&["ACL", "LIST"]).await?;
         let inventory = server.exchange(&["CLUSTER", "INVENTORY"]).await?;

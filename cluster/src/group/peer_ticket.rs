@@ -8,7 +8,6 @@
 //! while passwords change node by node.
 
 use super::names::GroupId;
-use super::versions::ProtocolVersion;
 use super::view::GroupView;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
@@ -20,8 +19,7 @@ impl PeerTicket {
     /// The password with which the node that has `view` logs in at the primary of `group`.
     #[must_use]
     pub fn issue(view: &GroupView, group: GroupId, secret: &[u8]) -> Option<String> {
-        let reign =
-            view.map.as_ref()?.groups.get(&group)?.reign.as_ref().filter(|_| view.version >= ProtocolVersion::V5)?;
+        let reign = view.map.as_ref()?.groups.get(&group)?.reign.as_ref()?;
         let proof = mac(secret, reign.run)?.finalize().into_bytes();
         Some(u128::from_be_bytes(*proof.first_chunk()?).to_string())
     }

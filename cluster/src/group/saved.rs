@@ -6,7 +6,7 @@
 //! ```
 
 use super::consensus::ControlLog;
-use super::formats::{FORMATS, decode_first_state, encode_from};
+use super::formats::{FORMATS, encode_from, retired_state_reader};
 use super::map::{ClusterMap, UserChanges};
 use super::names::{GroupId, LogEnd, NodeId};
 use super::peers::Memory;
@@ -20,7 +20,6 @@ pub const STATE_FILE: &str = "cluster/state";
 /// An empty file, which a node rewrites each second while it is in step with its group.
 pub const CONTACT_FILE: &str = "cluster/contact";
 const MAGIC: &[u8] = b"SIMURGH-GROUP";
-const FIRST_VERSION: u8 = 1;
 
 /// A node's own part of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +39,6 @@ pub(super) struct Identity {
     /// That cluster's users, which stay in force until the node has joined again.
     pub former_users: UserChanges,
     pub is_removed: bool,
-    /// Before version 5 the file lacks this, so a restart loses it.
     pub ended_group: Option<EndedGroup>,
 }
 
@@ -99,7 +97,8 @@ impl SavedState {
         const DAMAGED: &str = "is damaged";
         let (version, rest) = bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(DAMAGED)?;
         let format = FORMATS.iter().find(|format| format.state_version == *version && format.version <= newest);
-        if format.is_none() && *version != FIRST_VERSION {
+        let retired = retired_state_reader(*version);
+        if format.is_none() && retired.is_none() {
             return Err(
                 "was written by a newer release of Simurgh, which this node needs. If it never ran one, the file is damaged",
             );
@@ -110,7 +109,7 @@ impl SavedState {
             .ok_or(DAMAGED)?;
         let saved = match format {
             Some(format) => format.state.decode(body).filter(|saved| saved.named_version() <= Some(format.version)),
-            None => decode_first_state(body),
+            None => retired.and_then(|decode| decode(body)),
         };
         saved.filter(|saved| saved.log.iter().all(|log| log.applied.is_valid())).ok_or(DAMAGED)
     }
@@ -143,10 +142,10 @@ impl SavedState {
         self.log.is_some() || self.identity.former_cluster.is_some()
     }
 
-    /// Whether the node has peers, and can tell them that it is loading.
+    /// Whether the node has peers, which it can tell that it is loading.
     #[must_use]
     pub fn may_vote_while_loading(&self) -> bool {
-        self.own_log().is_some_and(|log| log.applied.map.nodes.len() > 1 && log.applied.version >= ProtocolVersion::V4)
+        self.own_log().is_some_and(|log| log.applied.map.nodes.len() > 1)
     }
 
     /// Whether the node has joined a group.

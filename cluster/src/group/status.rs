@@ -11,9 +11,6 @@ impl GroupView {
         let width = self.nodes.iter().map(|node| node.entry.name.len()).max().unwrap_or(0);
         lines.extend(self.nodes.iter().map(|node| self.describe_node(node, width)));
         lines.extend(self.differences());
-        lines.extend(
-            self.lacks_tls.then(|| "The group port is not encrypted towards the nodes that run 0.3.0.".to_owned()),
-        );
         lines.extend(self.open_upgrade());
         lines.extend(self.advice());
         lines.join("\n") + "\n"

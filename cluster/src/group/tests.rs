@@ -22,12 +22,10 @@ use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const TICK_MS: u64 = 100;
-/// The versions of 0.3.0, of this release, and of a later one.
-const OLD: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V3 };
-const NEW: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V7 };
+/// The versions of the previous release, of this release, and of a later one.
+const OLD: VersionRange = VersionRange { oldest: ProtocolVersion::V6, newest: ProtocolVersion::V6 };
+const NEW: VersionRange = VersionRange { oldest: ProtocolVersion::V6, newest: ProtocolVersion::V7 };
 const LATER: VersionRange = VersionRange { oldest: ProtocolVersion::V7, newest: ProtocolVersion::V7 };
-/// The release between the first two.
-const BETWEEN: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V5 };
 
 #[derive(Default)]
 struct TestNode {
@@ -65,8 +63,6 @@ struct TestGroup {
     frames_sent: usize,
     bytes_sent: usize,
     versions_sent: BTreeSet<ProtocolVersion>,
-    /// A node was told to lead while the version in force lacked the new types.
-    has_led_without_new_types: bool,
     /// Why frames were not sent, or connections were closed.
     complaints: BTreeSet<String>,
 }
@@ -209,7 +205,7 @@ impl TestGroup {
         self.talks.insert((from, to));
         self.frames_sent += 1;
         self.bytes_sent += frame.len();
-        self.versions_sent.insert(wire::split_version(&frame[wire::HEADER_BYTES..]).0);
+        self.versions_sent.insert(wire::split_version(&frame[wire::HEADER_BYTES..]).unwrap().0);
         let dialer = self.nodes[from].versions;
         let acceptor = self.nodes[to].versions;
         match Agreement::new(dialer, acceptor).and_then(|agreement| agreement.adapt(frame)) {
@@ -222,9 +218,6 @@ impl TestGroup {
     }
 
     fn assign(&mut self, index: usize, assignment: Assignment) {
-        if matches!(assignment.duty, Duty::Lead { .. }) {
-            self.has_led_without_new_types |= !self.view(index).version.has_new_types();
-        }
         let end = self.nodes[index].data.synced;
         match assignment.duty {
             Duty::Promise { .. } if self.nodes[index].is_stalled => {}

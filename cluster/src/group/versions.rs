@@ -7,22 +7,15 @@ use std::fmt;
 pub struct ProtocolVersion(pub u8);
 
 impl ProtocolVersion {
+    /// Stored logs may have entries of this version and the next, whose effects differ.
     pub(super) const V3: Self = Self(3);
     pub(super) const V4: Self = Self(4);
-    pub(super) const V5: Self = Self(5);
     pub(super) const V6: Self = Self(6);
     pub(super) const V7: Self = Self(7);
 
-    /// Whether a commit of an asynchronous cluster needs every member.
-    #[must_use]
-    pub fn has_unanimous_epochs(self) -> bool {
-        self >= Self::V6
-    }
-
-    /// Whether every node can apply and load all data types, and index definitions.
-    #[must_use]
-    pub fn has_new_types(self) -> bool {
-        self >= Self::V5
+    /// Whether this release no longer speaks it. Only a stored state or a node of the previous release puts it in force.
+    pub(super) fn is_retired(self) -> bool {
+        self < VersionRange::OFFERED.oldest
     }
 }
 
@@ -43,7 +36,7 @@ pub struct VersionRange {
 
 impl VersionRange {
     /// What a server of this release offers.
-    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V7 };
+    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V6, newest: ProtocolVersion::V7 };
 
     pub(super) fn contains(self, version: ProtocolVersion) -> bool {
         (self.oldest..=self.newest).contains(&version)

@@ -187,8 +187,6 @@ pub struct GroupView {
     pub obstacle: Option<String>,
     /// The node has no `group-peers`, so only its folder ties it to the group.
     pub lacks_peers: bool,
-    /// The node has `tls-cluster yes`, and talks in the clear with a node of 0.3.0.
-    pub lacks_tls: bool,
     /// `cluster-enabled`.
     pub is_cluster: bool,
     /// `group-timeout-ms`.
@@ -246,7 +244,6 @@ impl GroupView {
             last_place: None,
             obstacle: None,
             lacks_peers: false,
-            lacks_tls: false,
             is_cluster: false,
             timeout_ms: 0,
             version: VersionRange::OFFERED.oldest,

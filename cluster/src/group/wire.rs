@@ -8,12 +8,10 @@
 //! acceptor ── one byte for each read ───────────────> dialer
 //! ```
 //!
-//! A greeting is `SIMURGH`, the oldest version that the node knows, ` UP TO `, its newest version, and 16 random bytes. 0.3.0
-//! takes all after the first version for the challenge, and sends 24 random bytes there. A node that would rather speak TLS puts `TLS!`
-//! in place of the last four.
+//! A greeting is `SIMURGH`, the oldest version that the node knows, ` UP TO `, its newest version, and 16 random bytes. A node that
+//! would rather speak TLS puts `TLS!` in place of the last four.
 //!
-//! A frame's body begins with a zero and its version. A body of version 3 lacks both: it begins with its sender's id, which is
-//! never zero.
+//! A frame's body begins with a zero and its version.
 //!
 //! A connection for Pub/Sub carries frames whose length has the highest bit set (`relay.rs`).
 //!
@@ -80,9 +78,7 @@ pub(super) fn checksum(bytes: &[u8]) -> u32 {
 pub fn encode(envelope: &Envelope, spoken: ProtocolVersion) -> Bytes {
     let version = envelope.named_version().map_or(spoken, |named| named.max(spoken));
     let (format, mut body) = encode_from(version, |format| &format.message, envelope);
-    if format.version != ProtocolVersion::V3 {
-        body.splice(..0, [VERSION_MARK, format.version.0]);
-    }
+    body.splice(..0, [VERSION_MARK, format.version.0]);
     let mut frame = BytesMut::with_capacity(HEADER_BYTES + body.len());
     frame.put_u32_le(body.len() as u32);
     frame.put_u32_le(checksum(&body));
@@ -91,11 +87,10 @@ pub fn encode(envelope: &Envelope, spoken: ProtocolVersion) -> Bytes {
 }
 
 /// The version of a frame's body, and the bytes of its message.
-#[must_use]
-pub fn split_version(body: &[u8]) -> (ProtocolVersion, &[u8]) {
+pub fn split_version(body: &[u8]) -> Result<(ProtocolVersion, &[u8]), WireError> {
     match body {
-        [VERSION_MARK, version, message @ ..] => (ProtocolVersion(*version), message),
-        _ => (ProtocolVersion::V3, body),
+        [VERSION_MARK, version, message @ ..] => Ok((ProtocolVersion(*version), message)),
+        _ => Err(WireError::Malformed),
     }
 }
 
@@ -120,7 +115,7 @@ impl Agreement {
 
     /// Returns a frame of [`encode`] in a version that the peer reads.
     pub fn adapt(self, frame: Bytes) -> Result<Bytes, WireError> {
-        let (version, message) = split_version(&frame[HEADER_BYTES..]);
+        let (version, message) = split_version(&frame[HEADER_BYTES..])?;
         if version > self.shared.newest {
             return Err(WireError::TooOld { needed: version, theirs: self.theirs });
         }
@@ -151,7 +146,7 @@ impl Agreement {
 
     /// The message in a frame whose checksum is right.
     pub fn decode_body(self, body: &[u8]) -> Result<Envelope, WireError> {
-        let (version, message) = split_version(body);
+        let (version, message) = split_version(body)?;
         if !self.shared.contains(version) {
             return Err(WireError::UnagreedVersion(version));
         }
@@ -185,24 +180,12 @@ impl Greeting {
         if bytes.starts_with(MAGIC) { Ok(Self(bytes)) } else { Err(WireError::Stranger) }
     }
 
-    /// The versions that its sender knows.
+    /// The versions that its sender knows. A greeting without a range names one version.
     #[must_use]
     pub fn versions(&self) -> VersionRange {
         let oldest = self.0[MAGIC.len()];
         let newest = self.0[MAGIC.len() + 1..].strip_prefix(RANGE_MARK).map_or(oldest, |rest| rest[0]);
         VersionRange { oldest: ProtocolVersion(oldest), newest: ProtocolVersion(newest) }
-    }
-
-    /// Whether its sender proves its password to all peers when it has no `group-secret`.
-    #[must_use]
-    pub fn knows_passwords(&self) -> bool {
-        self.versions().newest >= ProtocolVersion::V4
-    }
-
-    /// Whether its sender's release has TLS on the group's port without `tls-replication`.
-    #[must_use]
-    pub fn knows_tls(&self) -> bool {
-        self.versions().newest >= ProtocolVersion::V4
     }
 
     /// This greeting with the word that its sender has `tls-cluster yes`. The proofs cover that word.

@@ -27,6 +27,28 @@ fn bad_bytes_and_a_wrong_secret_end_only_their_connection() {
 }
 
 #[test]
+fn a_release_before_the_previous_one_is_refused_with_the_way_to_upgrade() {
+    let node = GroupNode::start("a", "");
+    assert_eq!(node.ask("GROUP CREATE"), "OK");
+    // The greetings of 0.3.0 and 0.4.0.
+    for (greeting, versions) in [
+        (b"SIMURGH\x03twenty-four random bytes", "version 3"),
+        (b"SIMURGH\x03 UP TO \x05sixteen at will.", "versions 3 to 5"),
+    ] {
+        let mut stream = connect_raw(([127, 0, 0, 1], node.group_port).into());
+        stream.write_all(greeting).unwrap();
+        let mut answer = Vec::new();
+        stream.read_to_end(&mut answer).unwrap();
+        assert_eq!(answer.len(), GREETING_BYTES, "no proof follows the greeting");
+        let line = format!(
+            "it speaks {versions} of the protocol of groups, and this node {}. Upgrade the older node, one release at a time",
+            VersionRange::OFFERED
+        );
+        wait_until(&line, || node.server.has_logged(&line));
+    }
+}
+
+#[test]
 fn a_later_release_is_accepted_if_it_shares_a_version() {
     let node = GroupNode::start("a", "--group-secret right");
     assert_eq!(node.ask("GROUP CREATE"), "OK");

@@ -1,11 +1,12 @@
 //! A group and a cluster of the previous release move to this build node by node, and back, while clients write.
 
-use super::nodes::{GroupNode, is_whole};
+use super::nodes::{GroupNode, free_port, is_whole};
 use super::writer::ListWriter;
+use crate::starting::operator::{files_in, prepared};
 use simurgh_cluster::group::VersionRange;
 use simurgh_protocol::HashSlot;
 use simurgh_tests::kit::{assert_has, connect, run_background_job, text, tool, wait_for_info, wait_until};
-use simurgh_tests::server::{Program, RELEASED};
+use simurgh_tests::server::{Program, RELEASED, repository};
 use std::time::Duration;
 
 const OURS: &str = "ours";
@@ -42,6 +43,23 @@ impl Deployment {
             node.server.options.extend(options.split_whitespace().map(str::to_owned));
             node.server.launch().unwrap();
         }
+        Self::under_load(nodes, groups)
+    }
+
+    /// A group of the previous release that has grown from a stored folder, and has never finished an upgrade.
+    fn of_stored_folder(name: &str) -> Self {
+        let group_port = free_port();
+        let options = format!("{OPTIONS} --enable-debug-command yes --group-node-name n0 --group-port {group_port}");
+        let files = files_in(&repository().join("tests").join(name));
+        let mut server = prepared(RELEASED, &options.split_whitespace().collect::<Vec<_>>(), &files);
+        server.launch().unwrap();
+        let options = format!("{OPTIONS} --group-peers {}@{group_port}", server.address);
+        let mut nodes = vec![GroupNode { server, name: "n0".to_owned(), group_port }];
+        nodes.extend(["n1", "n2"].map(|name| GroupNode::start_program(RELEASED, name, &options)));
+        Self::under_load(nodes, 1)
+    }
+
+    fn under_load(nodes: Vec<GroupNode>, groups: usize) -> Self {
         let write = |key| ListWriter::start(key, nodes.iter().map(|node| node.server.address).collect());
         let deployment = Self { writers: KEYS.map(write).into(), nodes, groups };
         deployment.settle();
@@ -220,6 +238,23 @@ fn a_group_moves_node_by_node_with_failovers_and_a_rollback() {
 
 #[test]
 #[ignore = "needs the binary of an earlier release"]
+fn a_group_whose_last_upgrade_is_open_finishes_that_beside_the_first_new_node() {
+    for (folder, stored_version) in [("format-6/group", "3"), ("format-10/group", "5")] {
+        let mut group = Deployment::of_stored_folder(folder);
+        group.nodes.iter().for_each(|node| node.wait_for("group_protocol", stored_version));
+        group.move_to(OURS, &[2]);
+        group.nodes.iter().for_each(|node| node.wait_for("group_protocol", "6"));
+        group.add_user_at(2);
+        group.fail_over_from(2);
+
+        group.move_to(OURS, &[0, 1, 2]);
+        assert_eq!(group.ask_as_primary(1, &[&[b"GET", b"text"]]), "onetwo");
+        group.finish();
+    }
+}
+
+#[test]
+#[ignore = "needs the binary of an earlier release"]
 fn a_member_with_an_engine_goes_back_after_checkpoints_and_a_compaction() {
     let mut group = Deployment::of_previous_release(1, "--storage-engine fjall --maxmemory 64mb");
     let write = |group: &Deployment, round: u8| {
@@ -253,7 +288,6 @@ fn a_member_with_an_engine_goes_back_after_checkpoints_and_a_compaction() {
     group.move_to(OURS, &[0, 1, 2]);
     group.finish_upgrade();
     write(&group, 4);
-    assert!(group.nodes.iter().all(|node| node.server.aof_folder().join("engine/records/TABLES").exists()));
     group.finish();
 }
 

@@ -1,4 +1,4 @@
-//! The stored folders of `tests/format-6`, `tests/format-10` and `tests/format-13` open whole.
+//! The stored folders of `tests/format-6`, `tests/format-10`, `tests/format-12` and `tests/format-13` open whole.
 
 use super::operator::*;
 use simurgh_tests::kit::{connect, info_number, wait_for_info, wait_for_reply};
@@ -50,6 +50,20 @@ const OF_FORMAT_10: &Contents = &[
     ("TS.QUERYINDEX room=hall", "{s}raw"),
 ];
 
+const OF_FORMAT_12: &Contents = &[
+    ("STRLEN long", "120000"),
+    ("GETRANGE long 69996 70007", "1750middle00"),
+    ("GETRANGE long -6 -1", "003000"),
+    ("TS.RANGE series 1000 1001", "1000 131 1001 125.125"),
+    ("TS.RANGE series - + AGGREGATION count 10000", "0 4001"),
+    ("XPENDING stream readers", "1398 3-1 1400-1 first 1398"),
+    ("ZCARD board", "2700"),
+    ("ZCOUNT board -inf 301", "1"),
+    // The name of the member 300 is a leftover.
+    (r#"EVAL "return redis.call('ZSCORE', KEYS[1], 300 .. string.rep('-', 1000))" 1 board"#, "Nil"),
+    (r#"EVAL "return redis.call('ZRANK', KEYS[1], 302 .. string.rep('-', 1000))" 1 board"#, "1"),
+];
+
 fn open_whole(name: &str, options: &str, contents: &Contents) -> Server {
     let options = format!("--group-port {} {options}", free_address().unwrap().port());
     let files = files_in(&repository().join("tests").join(name));
@@ -77,7 +91,10 @@ fn data_of_format_3_opens_whole() {
 #[test]
 fn data_of_format_5_opens_whole() {
     for (name, options) in [("format-6/group", ""), ("format-6/cluster", "--cluster-enabled yes")] {
-        assert_eq!(run(&open_whole(name, options, OF_FORMAT_6), "ACL USERS"), "app default");
+        let server = open_whole(name, options, OF_FORMAT_6);
+        assert_eq!(run(&server, "ACL USERS"), "app default");
+        // The stored version is 3. The leader raises it to the oldest that this release speaks, and no further.
+        wait_for_info(&mut connect(&server), "group_protocol", "6");
     }
 }
 
@@ -126,6 +143,31 @@ fn data_of_formats_9_and_10_opens_whole() {
         let server = open_whole(name, options, &[OF_FORMAT_7, OF_FORMAT_10].concat());
         assert_eq!([run(&server, "DBSIZE"), run(&server, "ACL USERS")], ["7", users], "{name}");
     }
+}
+
+#[test]
+fn data_of_format_11_opens_whole() {
+    for (name, options) in [("format-12/group", ""), ("format-12/cluster", "--cluster-enabled yes")] {
+        let server = open_whole(name, options, &[OF_FORMAT_7, OF_FORMAT_10].concat());
+        assert_eq!([run(&server, "DBSIZE"), run(&server, "ACL USERS")], ["7", "app default"], "{name}");
+    }
+}
+
+#[test]
+fn an_engine_of_format_12_opens_whole() {
+    let contents = [OF_FORMAT_7, OF_FORMAT_10, OF_FORMAT_12].concat();
+    let server = open_whole("format-12/engine", "--storage-engine fjall", &contents);
+    assert_eq!(run(&server, "DBSIZE"), "11");
+    assert!(info_number(&mut connect(&server), "engine_page_reads") > 5);
+}
+
+#[test]
+fn the_notes_of_format_13_are_read() {
+    // Without `cluster/users-loaded`, the ACL file would count as an edit, and the start would be refused.
+    let contents = [("GET text", "onetwo"), ("AUTH app new", "OK")];
+    let server = open_whole("format-13/edited", "--aclfile users.acl --repl-log-retention 2000000000", &contents);
+    // The time in the name of the `.gap` file.
+    wait_for_info(&mut connect(&server), "aof_oldest_restorable_time", "1799421945");
 }
 
 #[test]

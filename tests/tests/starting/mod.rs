@@ -10,7 +10,7 @@ mod loading;
 mod losses;
 mod modes;
 mod moves;
-mod operator;
+pub(crate) mod operator;
 mod rdb_files;
 mod released;
 mod restore;

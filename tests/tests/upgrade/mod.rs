@@ -1,7 +1,6 @@
 //! `simurgh upgrade` on the real binary. `UPGRADES=100` lengthens the run under load.
 
 mod engine;
-mod engine_released;
 mod fixture;
 mod load;
 mod processes;

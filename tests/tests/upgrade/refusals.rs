@@ -27,6 +27,22 @@ fn the_verified_bytes_run_even_if_the_file_changes_afterwards() {
 }
 
 #[test]
+fn a_server_from_before_the_previous_release_is_told_to_go_step_by_step() {
+    let server = start(&[]);
+    // A copy of this build whose `--version` names an old release.
+    let edit = "s/bits=64 Simurgh ..../bits=64 Simurgh 0.4./";
+    shell(&server, &format!("LC_ALL=C sed '{edit}' '{}' >old", our_binary().display()));
+    let file = server.folder().join("old");
+    let options = format!("--no-verify {SHORT}");
+    UpgradeRun::start(&server, file, &options).succeeds("has passed");
+
+    let old = serving_process(&server);
+    let report = UpgradeRun::start(&server, our_binary(), &options).fails("is older than 0.5");
+    assert_has(&report, "Go one release at a time");
+    assert_eq!(serving_process(&server), old);
+}
+
+#[test]
 #[ignore = "needs the program `openssl`"]
 fn a_binary_with_a_wrong_sum_or_signature_never_runs() {
     let server = start(&[]);

@@ -124,19 +124,17 @@ fn the_release_and_this_build_replicate_both_ways_and_over_an_upgrade() {
 }
 
 #[test]
-#[ignore = "needs the binary of 0.3.0"]
-fn release_0_3_takes_its_engine_back_until_a_checkpoint_moves_the_format() {
-    let mut server = start_program(RELEASED, &["--storage-engine", "fjall", "--enable-debug-command", "yes"]);
-    ask_ok(&mut connect(&server), "DEBUG POPULATE 2000");
-    roll_back(&server, || assert_eq!(ask(&mut connect(&server), "SET key:1 new"), "OK"));
-    assert_eq!(["GET key:1", "DBSIZE"].map(|request| ask(&mut connect(&server), request)), ["new", "2000"]);
-
-    let mut run = UpgradeRun::of_script(&server, REAL, ENDLESS);
-    run.reach("Handed over");
-    ask_ok(&mut connect(&server), "SET key:2 newer");
-    ask_ok(&mut connect(&server), "BGREWRITEAOF");
-    run.succeeds("its probation has ended early");
-    server.program = Program::parse("ours").unwrap();
-    crash_and_restart(&mut server);
-    assert_eq!(["GET key:2", "DBSIZE"].map(|request| ask(&mut connect(&server), request)), ["newer", "2000"]);
+#[ignore = "needs the binary of an earlier release"]
+fn the_release_takes_its_engine_back_after_a_checkpoint_with_new_pages() {
+    let server = start_program(RELEASED, &["--storage-engine", "fjall", "--maxmemory", "16mb"]);
+    ask_ok(&mut connect(&server), "SETBIT seen 8 1");
+    run_background_job(&mut connect(&server), "BGREWRITEAOF");
+    roll_back(&server, || {
+        ask_ok(&mut connect(&server), "SETBIT seen 800000000 1");
+        run_background_job(&mut connect(&server), "BGREWRITEAOF");
+        ask_ok(&mut connect(&server), "SETBIT seen 8000000 1");
+    });
+    assert_eq!(ask(&mut connect(&server), "BITCOUNT seen"), "3");
+    upgrade(&server);
+    assert_eq!(ask(&mut connect(&server), "BITCOUNT seen"), "3");
 }

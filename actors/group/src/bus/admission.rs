@@ -6,12 +6,12 @@
 //!
 //! In cluster mode the password also admits other machines, because the files of a Redis Cluster have no other secret.
 //!
-//! A group of an earlier release has made no secret yet. Until it has, a peer may name the ids of the map instead. From another machine,
+//! A group that 0.5.0 or an earlier release formed has made no secret yet. Until it has, a peer may name the ids of the map instead. From another machine,
 //! it must then prove the digest of the password.
 
 use super::encryption::Encryption;
 use super::{Bus, BusError};
-use simurgh_cluster::group::wire::{Greeting, WireError};
+use simurgh_cluster::group::wire::WireError;
 use simurgh_cluster::group::{Envelope, GroupController, SecretKey};
 use simurgh_kernel::net::{NetStream, PeerAddress};
 use simurgh_node::Node;
@@ -51,7 +51,6 @@ impl Recognition {
 /// What a connection shows about the peer before it has proved anything.
 #[derive(Clone, Copy)]
 pub(super) struct Stranger {
-    is_local: bool,
     is_near: bool,
     /// A node can change the users of its group. So it needs a login unless it could do the same as a client without one.
     needs_login: bool,
@@ -64,10 +63,8 @@ impl Stranger {
         let live = node.configuration.current();
         let peer = Peer { way: Way::GroupPort, address: &address, certificate: certificate.as_ref() };
         let user = admission(&live, peer).user();
-        let is_local = address.remote.is_local();
         Ok(Self {
-            is_local,
-            is_near: is_local || (certificate.is_some() && encryption == Encryption::Always),
+            is_near: address.remote.is_local() || (certificate.is_some() && encryption == Encryption::Always),
             needs_login: !user.is_some_and(|user| user.allows_command(Command::Server(ServerCommand::AclSetuser))),
         })
     }
@@ -123,7 +120,7 @@ impl Bus {
     }
 
     /// The secrets that this node tries at a peer, in order. The peer proves the same one, and then gets the map with its users.
-    pub(super) fn offered_secrets(&self, peer: Stranger, acceptor: &Greeting) -> Result<Vec<Secret>, BusError> {
+    pub(super) fn offered_secrets(&self, peer: Stranger) -> Result<Vec<Secret>, BusError> {
         let node = &self.node;
         if let Some(secret) = group_secret(node) {
             return Ok(vec![secret]);
@@ -132,21 +129,15 @@ impl Bus {
         // An open server may have taken a peer's address.
         let may_skip_password = peer.is_near || cluster_password(node).is_none();
         let is_open = may_skip_password && !peer.needs_login;
-        let mut offered = Vec::new();
-        if acceptor.knows_passwords() {
-            offered.extend(passwords(node));
-            offered.extend(is_open.then(Secret::default));
-            offered.extend(recognition.secret());
-            if recognition.trusts_ids {
-                offered.extend((may_skip_password && !is_open).then(Secret::default));
-                offered.extend(cluster_password(node).map(|it| Secret::from(password_digest(&it).into_bytes())));
-            }
-            // The peer may already have the group's first `group-secret`.
-            offered.extend(second_secret(node));
-        } else {
-            let no_password = (is_open || recognition.trusts_ids).then(Secret::default);
-            offered.extend(cluster_password(node).filter(|_| !peer.is_local).or(no_password));
+        let mut offered = passwords(node);
+        offered.extend(is_open.then(Secret::default));
+        offered.extend(recognition.secret());
+        if recognition.trusts_ids {
+            offered.extend((may_skip_password && !is_open).then(Secret::default));
+            offered.extend(cluster_password(node).map(|it| Secret::from(password_digest(&it).into_bytes())));
         }
+        // The peer may already have the group's first `group-secret`.
+        offered.extend(second_secret(node));
         if offered.is_empty() { Err(BusError::Refused(NEEDS_LOGIN)) } else { Ok(offered) }
     }
 

@@ -1,7 +1,7 @@
 //! TLS on the group's port.
 //!
-//! With `tls-cluster yes`, a node talks in the clear only with a peer that runs 0.3.0. A peer that has certificates and lacks the
-//! setting uses TLS when it is asked to, so that a group can change node by node.
+//! With `tls-cluster yes`, a node never talks in the clear. A peer that has certificates and lacks the setting uses TLS when it is
+//! asked to, so that a group can change node by node.
 
 use super::handshake::read_array;
 use super::{Bus, BusError};
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// With TLS the dialer speaks first. One that is silent for this long waits for a plain greeting.
 const HELLO_PATIENCE: Duration = Duration::from_millis(100);
 const NEEDS_TLS: &str = "tls-cluster yes allows no plain connection. Both nodes need tls-port, tls-ca-cert-file and certificates \
-                         that they trust, and a node of 0.4.0 needs tls-cluster yes";
+                         that they trust";
 
 /// When a node uses TLS.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,9 +47,9 @@ impl Encryption {
         }
     }
 
-    /// Refuses a plain connection to the sender of this greeting, if TLS was asked for. The proofs cover the greeting.
-    pub(super) fn check_plain(self, peer: &Greeting) -> Result<(), BusError> {
-        if self == Self::Asked && peer.knows_tls() { Err(BusError::Refused(NEEDS_TLS)) } else { Ok(()) }
+    /// Refuses a plain connection, if TLS was asked for.
+    pub(super) fn check_plain(self) -> Result<(), BusError> {
+        if self == Self::Asked { Err(BusError::Refused(NEEDS_TLS)) } else { Ok(()) }
     }
 }
 
@@ -82,31 +82,16 @@ impl Bus {
         encryption: Encryption,
     ) -> Result<(NetStream, Greeting), BusError> {
         let connect = || connect_to(&self.node, peer, ConfigKey::TlsReplication);
-        // With TLS 1.3, only the first read shows that the peer has refused this node's certificate.
-        let secure = |stream| async move { read_greeting(self.node.tls.secure_link(stream, &peer.host).await?).await };
-        let mut failure = None;
-        let mut tries_tls = encryption == Encryption::Asked;
-        loop {
-            let stream = connect().await?;
-            if std::mem::take(&mut tries_tls) {
-                match secure(stream).await {
-                    Ok(greeted) => return Ok(greeted),
-                    Err(error) => failure = Some(error),
-                }
-                continue;
-            }
-            let (stream, acceptor) = read_greeting(stream).await?;
-            match failure {
-                Some(failure) if acceptor.knows_tls() => return Err(BusError::Tls(format!("{failure}. {NEEDS_TLS}"))),
-                Some(_) => self.complain(format!(
-                    "The connection to the group port {peer} is not encrypted, because that node runs 0.3.0"
-                )),
-                None => tries_tls = encryption == Encryption::IfAsked && acceptor.offers_tls(),
-            }
-            if !tries_tls {
+        if encryption != Encryption::Asked {
+            let (stream, acceptor) = read_greeting(connect().await?).await?;
+            if encryption != Encryption::IfAsked || !acceptor.offers_tls() {
                 return Ok((stream, acceptor));
             }
         }
+        let stream = connect().await?;
+        // With TLS 1.3, only the first read shows that the peer has refused this node's certificate.
+        let greeted = async { read_greeting(self.node.tls.secure_link(stream, &peer.host).await?).await };
+        greeted.await.map_err(|failure| BusError::Tls(format!("{failure}. {NEEDS_TLS}")))
     }
 }
 

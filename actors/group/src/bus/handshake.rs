@@ -37,10 +37,10 @@ impl Bus {
         let acceptor = greeting(encryption);
         send(&mut stream, acceptor.bytes()).await?;
         let dialer = Greeting::parse(read_array(&mut stream).await?)?;
-        if !stream.is_tls() {
-            encryption.check_plain(&dialer)?;
-        }
         let agreement = Agreement::new(acceptor.versions(), dialer.versions())?;
+        if !stream.is_tls() {
+            encryption.check_plain()?;
+        }
         let proof = read_array::<PROOF_BYTES>(&mut stream).await?;
         let mut handshakes =
             secrets.iter().map(|(secret, standing)| (Handshake { secret, dialer, acceptor }, *standing));
@@ -58,7 +58,7 @@ impl Bus {
         let mut refused = 0;
         loop {
             let (stream, acceptor) = self.await_greeting(&peer, encryption).await?;
-            let secrets = self.offered_secrets(Stranger::at(&stream, &self.node, encryption)?, &acceptor)?;
+            let secrets = self.offered_secrets(Stranger::at(&stream, &self.node, encryption)?)?;
             let secret = secrets.get(refused).ok_or(BusError::Closed)?;
             match prove(stream, Handshake { secret, dialer: greeting(encryption), acceptor }, encryption).await {
                 Err(BusError::Closed) if refused + 1 < secrets.len() => refused += 1,

@@ -7,6 +7,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use simurgh_kernel::channel::{ChannelFrame, ProcessChannel};
 use simurgh_kernel::os::programs;
 use simurgh_kernel::{huge_pages, time};
+use simurgh_tools::release::check_release;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -41,6 +42,7 @@ impl CandidateProcess {
     pub async fn greeting(&mut self) -> anyhow::Result<String> {
         let hello = self.expect("hello").await.context("the binary is not a Simurgh that can take over")?;
         ensure!(hello.text(1) == PROTOCOL, "version {} cannot take over from this one; restart instead", hello.text(3));
+        check_release(&hello.text(3))?;
         // A rollback must be able to kill the process that writes.
         ensure!(
             hello.text(2) == self.child.id().to_string(),

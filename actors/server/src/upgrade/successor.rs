@@ -12,11 +12,13 @@ use simurgh_kernel::{core, service, time};
 use simurgh_protocol::config::ConfigValues;
 use simurgh_system::Running;
 use simurgh_system::handover::{HandoverRecord, NodeImage, RecordSink, Standby, settings_of_record};
+use simurgh_tools::release::check_release;
 use simurgh_tools::sources::path_of;
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 /// The first argument of this role. The second is the data folder, for `ps`.
@@ -91,6 +93,7 @@ impl PredecessorLink {
 
     async fn receive_process(&mut self) -> anyhow::Result<(ServerProcess, ConfigValues)> {
         let service = self.channel.receive().await?;
+        check_predecessor()?;
         let settings = settings_of_record(self.channel.receive().await?.words)?;
         let config = settings.config();
         let process = ServerProcess {
@@ -140,4 +143,14 @@ impl PredecessorLink {
     pub fn announce_stop(&self) {
         self.sink.tell(&["stopping"]);
     }
+}
+
+/// A rollback to an older release could not read what this one writes. The old process does not name its release, so its binary is asked.
+fn check_predecessor() -> anyhow::Result<()> {
+    let program = format!("/proc/{}/exe", std::os::unix::process::parent_id());
+    // The system hides the binary of a process with file capabilities, which must not prevent its upgrade.
+    let Ok(output) = Command::new(program).arg("--version").stdin(Stdio::null()).output() else { return Ok(()) };
+    let line = String::from_utf8_lossy(&output.stdout);
+    let version = line.rsplit_once("Simurgh ").and_then(|(_, rest)| rest.split_whitespace().next());
+    check_release(version.context("the old binary does not tell its version")?)
 }

@@ -36,7 +36,7 @@ impl Inventory {
             .with_context(|| format!("cannot read the reply of {} to CLUSTER INVENTORY", server.url.address))
     }
 
-    /// `None` for an error, as from a node of 0.3.0.
+    /// `None` for an error, as for a user without the right to ask.
     pub fn parse(reply: &Value) -> Option<Self> {
         let (text, number) = (|name| text_of(field(reply, name)), |name| number_of(field(reply, name)));
         Some(Self {

@@ -8,7 +8,7 @@ use crate::group::access::GroupAccess;
 use crate::remote::text_of;
 use crate::reply_fields::{field, items_of};
 use anyhow::{Result, ensure};
-use simurgh_cluster::group::{GroupShape, ProtocolVersion, majority_of};
+use simurgh_cluster::group::{GroupShape, majority_of};
 use simurgh_protocol::resp::decode::Value;
 use std::collections::BTreeSet;
 
@@ -54,8 +54,6 @@ pub struct Layout {
     /// The nodes of each group, and whether it has slots.
     groups: Vec<(Vec<PlacedNode>, bool)>,
     waits_for_quorum: bool,
-    /// The cluster's version has epochs in which a commit needs every member, so that any one of them can take over.
-    has_unanimous_epochs: bool,
 }
 
 impl Layout {
@@ -69,7 +67,6 @@ impl Layout {
             let mut server = access.connect(access.entry()).await?;
             let info = server.info().await?;
             let waits_for_quorum = info.text("group_durability") == "quorum";
-            let version = ProtocolVersion(info.number("group_protocol").try_into()?);
             let listing = NodeListing::read(&mut server).await?;
             let overview = server.ask(&["CLUSTER", "OVERVIEW"]).await?;
             let group = |group: &Value| {
@@ -77,11 +74,7 @@ impl Layout {
                     items_of(field(group, "nodes")).iter().map(|node| PlacedNode::parse(node, &listing, survey));
                 (nodes.collect(), number_of(field(group, "slot_count")) > Some(0))
             };
-            Ok(Self {
-                groups: items_of(field(&overview, "groups")).iter().map(group).collect(),
-                waits_for_quorum,
-                has_unanimous_epochs: version.has_unanimous_epochs(),
-            })
+            Ok(Self { groups: items_of(field(&overview, "groups")).iter().map(group).collect(), waits_for_quorum })
         };
         promptly(access.entry(), asked).await
     }
@@ -123,8 +116,7 @@ impl Layout {
         }
         let has_all_writes = |former: &PlacedNode| {
             let members = members_under(former);
-            (self.has_unanimous_epochs && shape_under(former).wants_unanimity())
-                || members - left.len() < majority_of(members)
+            shape_under(former).wants_unanimity() || members - left.len() < majority_of(members)
         };
         has_majority
             && nodes.iter().find(|node| node.is_primary).is_some_and(has_all_writes)
@@ -187,13 +179,7 @@ mod tests {
             };
             (word.chars().enumerate().map(node).collect(), true)
         };
-        Layout {
-            groups: text.split(' ').enumerate().map(group).collect(),
-            waits_for_quorum,
-            has_unanimous_epochs: true,
-        }
-        .verdicts()
-        .join(" ")
+        Layout { groups: text.split(' ').enumerate().map(group).collect(), waits_for_quorum }.verdicts().join(" ")
     }
 
     #[test]

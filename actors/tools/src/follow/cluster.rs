@@ -53,7 +53,7 @@ impl<'a> ClusterMove<'a> {
     ) -> Result<Self> {
         judge(&differing_defaults(&settings_of(&mut source).await?, &settings_of(&mut target).await?), accepted)?;
         let source = SourceCluster::discover(&mut source).await?;
-        let target = TargetCluster::discover(&mut target, tls).await?;
+        let target = TargetCluster::discover(&mut target).await?;
         let planned = Self { source, target, tls, tls_options, accepted, print };
         SourceWatch::new(&planned).survey().await?;
         for warning in planned.target.check(&planned.source, tls).await? {

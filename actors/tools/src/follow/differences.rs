@@ -310,17 +310,6 @@ impl Differences {
         }
     }
 
-    /// A replica of release 0.4 runs the writes of Redis's modules by our rules.
-    pub fn add_old_replica(&mut self, source: &ServerProfile, target: &ServerProfile, accepted: Accepted) {
-        let is_old = target.info.is_simurgh() && target.settings.is_some() && target.setting("accept-loss").is_none();
-        let is_of_module = |name: &String| ["json.", "ts.", "bf."].iter().any(|prefix| name.starts_with(prefix));
-        if is_old && !source.info.is_simurgh() && source.used_commands.iter().any(is_of_module) {
-            let mut verdict = Verdict::default();
-            verdict.add(LossKind::Data, "The target may run Redis's writes by other rules (upgrade it)");
-            self.add_losses(&verdict, accepted);
-        }
-    }
-
     /// In a failover the source connects to the target, as its replica.
     pub fn add_failover_needs(&mut self, source: &ServerProfile, target: &ServerProfile) {
         let (old, new) = (&source.url.address, &target.url.address);

@@ -44,6 +44,7 @@ impl ServerPair {
         let (url, target) = (self.source.url.clone(), self.target.url.address.clone());
         let (host, port) = (url.address.host.as_str(), url.address.port.to_string());
         ensure!(original.text("run_id") != copy.text("run_id"), "the source and the target are the same server");
+        copy.check_release()?;
         ensure!(
             !copy.is_in_group(),
             "{target} is in a group, which follows no other server. Copy into a single node, switch to it, and then send \

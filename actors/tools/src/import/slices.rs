@@ -178,7 +178,7 @@ async fn replies_to(pipeline: &mut Pipeline) -> Result<Vec<Value>> {
     Ok(replies)
 }
 
-/// `None` if the target is an earlier release, has no storage engine, or does not give this user its seed.
+/// `None` if the target has no storage engine, or does not give this user its seed.
 async fn hasher_of(pipeline: &mut Pipeline) -> Result<Option<KeyHasher>> {
     pipeline.push(&[b"HASHSEED"]);
     let [Value::Integer(seed)] = replies_to(pipeline).await?[..] else { return Ok(None) };

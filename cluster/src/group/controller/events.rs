@@ -47,8 +47,6 @@ pub struct GroupSettings {
     pub requires_coverage: bool,
     /// `cluster-replica-no-failover`.
     pub refuses_failover: bool,
-    /// `tls-cluster yes` without `tls-replication yes`.
-    pub wants_tls: bool,
     /// The versions of the protocol that the node offers.
     pub versions: VersionRange,
     /// What Redis or Valkey has left in the folder, if the node has never been part of a group.

@@ -6,7 +6,6 @@ use crate::group::condition::{Hindrance, stall_ms};
 use crate::group::map::majority_of;
 use crate::group::message::Beacon;
 use crate::group::names::{Members, NodeId};
-use crate::group::versions::ProtocolVersion;
 use std::collections::BTreeMap;
 
 /// A node counts as unsteady for so many timeouts after its disk has refused a write.
@@ -108,13 +107,11 @@ impl Fitness {
         let known_ms = local.now_ms - self.since_ms;
         let is_recent = |seen_ms: u64| seen_ms + UNSTEADY_TIMEOUTS * rules.timeout_ms >= self.since_ms;
         self.hindrance.filter(|hindrance| match hindrance {
-            Hindrance::LogFails | Hindrance::Stopping => true,
+            Hindrance::LogFails | Hindrance::SnapshotFails | Hindrance::Stopping => true,
             Hindrance::LogHangs => rules.sync_ms() + known_ms >= rules.give_up_ms(),
             Hindrance::Script => {
                 stall_ms(rules.timeout_ms) + known_ms >= rules.script_ms(self.script_seen_ms.is_some_and(is_recent))
             }
-            // Before version 4, two nodes would not know this of each other, and would hand over for ever.
-            Hindrance::SnapshotFails => local.version_in_force() >= ProtocolVersion::V4,
             Hindrance::Loading | Hindrance::Unreachable | Hindrance::NoQuorum => false,
         })
     }

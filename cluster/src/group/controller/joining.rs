@@ -12,7 +12,6 @@ use crate::group::map::{ClusterMap, GroupRecord, MadeSecret, SharedCatalog, User
 use crate::group::message::{Applicant, Expulsion};
 use crate::group::names::{GroupId, Members, NodeId, is_valid_name};
 use crate::group::node_entry::NodeEntry;
-use crate::group::peers::Peer;
 use crate::group::planner::first_voters;
 use crate::group::versions::ProtocolVersion;
 use bytes::Bytes;
@@ -101,7 +100,7 @@ impl GroupController {
         let nodes: BTreeMap<NodeId, NodeEntry> =
             founders.iter().map(|node| (*node, peer_of(node).beacon.node.clone())).collect();
         check_founders(&nodes, &holders)?;
-        let version = first_version(founders.iter().map(peer_of), holders.first().map(peer_of))?;
+        let version = founders.iter().map(|node| peer_of(node).newest_version).min().expect("this node is a founder");
         let founder = holders.first().or(founders.iter().min_by_key(|node| &nodes[*node].name));
         if founder == Some(&self.local.id()) {
             let (mut nodes, id) = (nodes, GroupId::from_random(self.random.draw()));
@@ -110,7 +109,7 @@ impl GroupController {
             let groups = self.local.settings.groups_wanted;
             let mut map = ClusterMap::of_founders(id, &listed, holders.first().copied(), groups)?;
             let wants_quorum = |node| peer_of(node).beacon.condition.safety.is_some_and(|it| it.waits_for_quorum);
-            map.waits_for_quorum = version >= ProtocolVersion::V6 && founders.iter().all(wants_quorum);
+            map.waits_for_quorum = founders.iter().all(wants_quorum);
             let what = if map.groups.len() > 1 { "cluster" } else { "group" };
             self.outbox.inform(format!("A new {what} of {} nodes is formed", founders.len()));
             self.found(map, version);
@@ -261,25 +260,6 @@ fn last_slots(local: &LocalNode, expects_slots: bool) -> Option<(SlotSet, SlotSe
         local.membership.record().and_then(GroupRecord::current_reign).is_some_and(|reign| reign.run == local.run.id());
     let leftovers = if is_target && !expects_slots { map.copied_slots(id) } else { group.leftovers.clone() };
     Some((group.slots.clone(), leftovers))
-}
-
-/// The newest version that all founders know. A group that began with an older one would refuse the new types for a moment.
-fn first_version<'a>(
-    founders: impl Iterator<Item = &'a Peer>,
-    holder: Option<&Peer>,
-) -> Result<ProtocolVersion, String> {
-    let oldest = founders.min_by_key(|peer| peer.newest_version).expect("this node is among them");
-    // No write would commit if the others could not load the first copy.
-    if let Some(holder) =
-        holder.filter(|it| it.newest_version.has_new_types() && !oldest.newest_version.has_new_types())
-    {
-        let holder = &holder.beacon.node.name;
-        let oldest = &oldest.beacon.node.name;
-        return Err(format!(
-            "{holder} has keys, and {oldest} runs an older release that may lack their types. Upgrade that node"
-        ));
-    }
-    Ok(oldest.newest_version)
 }
 
 fn check_founders(nodes: &BTreeMap<NodeId, NodeEntry>, holders: &Members) -> Result<(), String> {

@@ -129,19 +129,15 @@ impl LocalNode {
         self.membership.last_state().map_or(self.settings.versions.oldest, |applied| applied.version)
     }
 
-    /// A single node talks only to other clusters, which may have older nodes.
+    /// A single node talks only to other clusters, which may have nodes of the previous release.
     pub fn spoken_version(&self) -> ProtocolVersion {
-        match () {
-            () if self.is_single() => self.settings.versions.oldest,
-            // No older node reads that file.
-            () if self.membership.nodes_file().is_some() => ProtocolVersion::V4,
-            () => self.version_in_force(),
-        }
+        let oldest = self.settings.versions.oldest;
+        if self.is_single() { oldest } else { self.version_in_force().max(oldest) }
     }
 
-    /// Whether a node keeps its id when it has lost writes. Before version 4 it could not tell the others.
+    /// Whether a node keeps its id when it has lost writes.
     pub fn keeps_ids(&self) -> bool {
-        self.settings.is_sharded && self.version_in_force() >= ProtocolVersion::V4
+        self.settings.is_sharded
     }
 
     /// Whether the group may keep a member that has stopped, because that member lacks nothing and nobody waits for it.

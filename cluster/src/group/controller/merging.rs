@@ -9,7 +9,6 @@ use super::routes::Routes;
 use crate::group::condition::ClusterWeight;
 use crate::group::names::{GroupId, NodeId};
 use crate::group::peers::Peer;
-use crate::group::versions::ProtocolVersion;
 use simurgh_protocol::HashSlot;
 
 /// Of two clusters, the one with the lower rank moves.
@@ -40,7 +39,7 @@ fn own_rank(local: &LocalNode, routes: &Routes) -> Option<Rank> {
 /// Whether a meeting with this node of another cluster of several nodes is in vain.
 pub(super) fn cannot_merge_with(local: &LocalNode, routes: &Routes, meetings: &Meetings, peer: &Peer) -> bool {
     let Some((own, theirs)) = own_rank(local, routes).zip(rank_of(peer)) else {
-        return peer.newest_version < ProtocolVersion::V4;
+        return false;
     };
     let lighter = if own < theirs { weight(local, routes) } else { peer.beacon.condition.weight };
     let is_under_way = meetings.is_applying() || peer.beacon.applicant.is_some();

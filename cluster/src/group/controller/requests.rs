@@ -72,8 +72,9 @@ impl Requests {
         self.pending.front().map_or(&[], |first| &first.changes)
     }
 
+    /// An entry has other effects under a retired version, so a request waits for the leader to raise that.
     pub fn must_hold_first(&self, local: &LocalNode) -> bool {
-        let must_stay = |first| awaits_voters(&local.membership, first) || is_too_new(local, &first.changes);
+        let must_stay = |first| awaits_voters(&local.membership, first) || local.version_in_force().is_retired();
         self.pending.front().is_some_and(must_stay)
     }
 
@@ -109,9 +110,6 @@ impl Requests {
                 && (local.membership.is_removed() || map.is_some_and(|map| !map.nodes.contains_key(&id))) =>
             {
                 Ok(())
-            }
-            None if is_too_new(local, &first.changes) => {
-                MapChange::check_version(&first.changes, local.version_in_force())
             }
             None if local.now_ms >= first.until_ms => Err(format!(
                 "no majority of the {} has confirmed the change within {} ms. It may still take effect",
@@ -150,9 +148,6 @@ impl Proposals {
     /// Takes the request of another node, which sends it again at each tick. A repeat is dropped while the first may be on its
     /// way, because every node would sync each copy.
     pub fn gather(&mut self, local: &LocalNode, by: NodeId, number: RequestNumber, changes: Vec<MapChange>) {
-        if is_too_new(local, &changes) {
-            return;
-        }
         let is_decided = local.map().is_some_and(|map| map.outcome_of(by, number).is_some());
         let Some(raft) = local.membership.raft().filter(|raft| raft.leader() == Some(local.id())) else { return };
         self.proposed.retain(|node, _| raft.log().applied.map.nodes.contains_key(node));
@@ -174,12 +169,6 @@ impl Proposals {
             raft.propose(std::mem::take(&mut self.gathered).into_values().collect());
         }
     }
-}
-
-/// Whether the changes must stay out of the log, which an older node could not read then. This is asked just before they are sent,
-/// because a single node may join older nodes while its request waits.
-fn is_too_new(local: &LocalNode, changes: &[MapChange]) -> bool {
-    MapChange::check_version(changes, local.version_in_force()).is_err()
 }
 
 /// Whether the request has taken a node out of the map, and Raft may still need that node's vote to let it go.

@@ -8,7 +8,6 @@ use crate::group::map::GroupRecord;
 use crate::group::names::{LogEnd, NodeId};
 use crate::group::peers::Peer;
 use crate::group::planner::VOTERS_USUAL;
-use crate::group::versions::ProtocolVersion;
 use crate::group::view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView, OtherNode};
 use std::collections::BTreeMap;
 
@@ -37,8 +36,6 @@ impl GroupController {
                 self.admission.obstacle()
             },
             lacks_peers: self.local.settings.peers.is_empty(),
-            lacks_tls: self.local.settings.wants_tls
-                && self.local.alive().any(|(_, peer)| peer.newest_version == ProtocolVersion::V3),
             is_cluster: self.local.settings.is_cluster,
             own_entry: self.local.own_entry(),
             timeout_ms: self.local.settings.rules.timeout_ms,

@@ -18,17 +18,18 @@ pub(super) struct Upgrade {
     asked_until_ms: u64,
 }
 
+fn is_older(local: &LocalNode, node: NodeId) -> bool {
+    local.peers.heard.get(&node).is_some_and(|peer| peer.newest_version < local.settings.versions.newest)
+}
+
 /// Why the version cannot be raised, as far as this node hears the others.
 fn obstacle(local: &LocalNode) -> Option<String> {
     let Some(map) = local.map().filter(|_| !local.membership.is_removed()) else {
         return Some("this node is in no group".to_owned());
     };
-    let is_older = |node: NodeId| {
-        local.peers.heard.get(&node).is_some_and(|peer| peer.newest_version < local.settings.versions.newest)
-    };
     map.nodes.iter().find_map(|(node, entry)| match entry.name.as_str() {
         name if local.is_down(*node) => Some(format!("{name} is down. Start it with this release, or remove it")),
-        name if is_older(*node) => Some(format!("{name} runs an older release. Upgrade it first")),
+        name if is_older(local, *node) => Some(format!("{name} runs an older release. Upgrade it first")),
         _ => None,
     })
 }
@@ -60,7 +61,9 @@ impl Upgrade {
             outbox.answer(ticket, if is_finished { Ok(()) } else { Err(obstacle(local).unwrap_or(why.to_owned())) });
         }
         let leader = local.membership.raft().and_then(|raft| raft.leader()).filter(|leader| *leader != local.id());
-        if let Some(leader) = leader.filter(|_| is_tick && !self.orders.is_empty()) {
+        // A leader of the previous release leaves a retired version only when it is asked to.
+        let is_overdue = |leader: NodeId| local.version_in_force().is_retired() && is_older(local, leader);
+        if let Some(leader) = leader.filter(|leader| is_tick && (!self.orders.is_empty() || is_overdue(*leader))) {
             outbox.send(local, leader, Message::FinishUpgrade);
         }
     }

@@ -1,6 +1,6 @@
 //! Version 1 of the file, from format 4. It knows one group and no slots, so that group gets all.
 
-use super::frozen::Frozen;
+use super::frozen::Thaw;
 use super::version3::{
     Announced, AppliedState, Arrival, ClusterMap, ControlLog, Election, GroupId, GroupRecord, Identity, LogEnd,
     LogEntry, MapChange, MapEntry, Members, Memory, NodeAddress, NodeEntry, NodeId, Pairs, Payload, Reign,
@@ -11,7 +11,7 @@ use serde::Deserialize;
 use simurgh_protocol::HashSlot;
 
 /// Reads the body of the file.
-pub(in crate::group) fn decode_first_state(body: &[u8]) -> Option<working::SavedState> {
+pub(super) fn decode_first_state(body: &[u8]) -> Option<working::SavedState> {
     SavedState::from(from_bytes::<OldState>(body)?).thaw()
 }
 

@@ -7,15 +7,19 @@ use bytes::Bytes;
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The form that one version gives to the working type `W`.
-pub(super) trait Frozen<W>: Sized {
-    /// `None` if this version cannot express the value.
-    fn freeze(working: &W) -> Option<Self>;
+/// The form that one version gives to the working type `W`, as it is read.
+pub(super) trait Thaw<W> {
     /// `None` if the value is out of range.
     fn thaw(self) -> Option<W>;
 }
 
-/// Declares frozen types, each with its conversion to the type of the same name in `working`. The conversion names every
+/// The same form, as it is written.
+pub(super) trait Freeze<W>: Sized {
+    /// `None` if this version cannot express the value.
+    fn freeze(working: &W) -> Option<Self>;
+}
+
+/// Declares frozen types, each with its conversion to and from the type of the same name in `working`. The conversion names every
 /// field and variant, so a change of a working type compiles only once each version says what becomes of it:
 ///
 /// | after a type's body | meaning |
@@ -24,29 +28,62 @@ pub(super) trait Frozen<W>: Sized {
 /// | `requires { field: value, }` | The same, but any other value needs a newer version. One such field may also follow a variant |
 /// | `lacks { Variant, }` | The variant needs a newer version |
 macro_rules! frozen {
-    ($($kind:ident $name:ident $body:tt $($clause:ident $details:tt)*;)+) => {
-        $(frozen!(@$kind $name $body $($clause $details)*);)+
-    };
+    ($($kind:ident $name:ident $body:tt $($clause:ident $details:tt)*;)+) => {$(
+        retired!(@$kind [serde::Serialize] $name $body $($clause $details)*);
+        frozen!(@$kind $name $body $($clause $details)*);
+    )+};
 
     (@struct $name:ident { $($field:ident: $type:ty,)+ }
-        $(omits { $($omitted:ident: $default:expr,)+ })?
+        $(omits $omitted:tt)?
         $(requires { $($required:ident: $value:expr,)+ })?
     ) => {
-        #[derive(serde::Serialize, serde::Deserialize)]
-        pub(in crate::group::formats) struct $name {
-            $(pub $field: $type,)+
-        }
-
-        impl Frozen<working::$name> for $name {
+        impl Freeze<working::$name> for $name {
             fn freeze(working: &working::$name) -> Option<Self> {
                 $($(
                     if working.$required != $value {
                         return None;
                     }
                 )+)?
-                Some(Self { $($field: Frozen::freeze(&working.$field)?,)+ })
+                Some(Self { $($field: Freeze::freeze(&working.$field)?,)+ })
             }
+        }
+    };
 
+    (@enum $name:ident { $($variant:ident $(($inner:ident: $inner_type:ty))?
+        $({ $($field:ident: $type:ty),+ } $(requires { $required:ident: $value:literal })?)?,)+ }
+        $(lacks { $($lacking:ident,)+ })?
+    ) => {
+        impl Freeze<working::$name> for $name {
+            fn freeze(working: &working::$name) -> Option<Self> {
+                match working {
+                    $(working::$name::$variant $(($inner))? $({ $($field,)+ $($required: $value)? })? => {
+                        Some(Self::$variant $((Freeze::freeze($inner)?))? $({ $($field: Freeze::freeze($field)?),+ })?)
+                    })+
+                    $($($(working::$name::$variant { $required: _other, .. } => None,)?)?)+
+                    $($(working::$name::$lacking { .. } => None,)+)?
+                }
+            }
+        }
+    };
+}
+pub(super) use frozen;
+
+/// Declares types as [`frozen`] does, which are only read. They need no clause `lacks`.
+macro_rules! retired {
+    ($($kind:ident $name:ident $body:tt $($clause:ident $details:tt)*;)+) => {
+        $(retired!(@$kind [] $name $body $($clause $details)*);)+
+    };
+
+    (@struct [$($derived:path)?] $name:ident { $($field:ident: $type:ty,)+ }
+        $(omits { $($omitted:ident: $default:expr,)+ })?
+        $(requires { $($required:ident: $value:expr,)+ })?
+    ) => {
+        #[derive(serde::Deserialize, $($derived)?)]
+        pub(in crate::group::formats) struct $name {
+            $(pub $field: $type,)+
+        }
+
+        impl Thaw<working::$name> for $name {
             fn thaw(self) -> Option<working::$name> {
                 Some(working::$name {
                     $($field: self.$field.thaw()?,)+
@@ -57,26 +94,16 @@ macro_rules! frozen {
         }
     };
 
-    (@enum $name:ident { $($variant:ident $(($inner:ident: $inner_type:ty))?
+    (@enum [$($derived:path)?] $name:ident { $($variant:ident $(($inner:ident: $inner_type:ty))?
         $({ $($field:ident: $type:ty),+ } $(requires { $required:ident: $value:literal })?)?,)+ }
-        $(lacks { $($lacking:ident,)+ })?
+        $(lacks $lacking:tt)?
     ) => {
-        #[derive(serde::Serialize, serde::Deserialize)]
+        #[derive(serde::Deserialize, $($derived)?)]
         pub(in crate::group::formats) enum $name {
             $($variant $(($inner_type))? $({ $($field: $type),+ })?,)+
         }
 
-        impl Frozen<working::$name> for $name {
-            fn freeze(working: &working::$name) -> Option<Self> {
-                match working {
-                    $(working::$name::$variant $(($inner))? $({ $($field,)+ $($required: $value)? })? => {
-                        Some(Self::$variant $((Frozen::freeze($inner)?))? $({ $($field: Frozen::freeze($field)?),+ })?)
-                    })+
-                    $($($(working::$name::$variant { $required: _other, .. } => None,)?)?)+
-                    $($(working::$name::$lacking { .. } => None,)+)?
-                }
-            }
-
+        impl Thaw<working::$name> for $name {
             fn thaw(self) -> Option<working::$name> {
                 match self {
                     $(Self::$variant $(($inner))? $({ $($field),+ })? => {
@@ -90,16 +117,18 @@ macro_rules! frozen {
         }
     };
 }
-pub(super) use frozen;
+pub(super) use retired;
 
 /// Each row has a working type, its frozen type, and the two conversions.
 macro_rules! leaves {
     ($($working:ty => $frozen:ty, |$from:ident| $freeze:expr, $thaw:expr;)+) => {$(
-        impl Frozen<$working> for $frozen {
+        impl Freeze<$working> for $frozen {
             fn freeze($from: &$working) -> Option<Self> {
                 Some($freeze)
             }
+        }
 
+        impl Thaw<$working> for $frozen {
             fn thaw(self) -> Option<$working> {
                 let thaw: fn(Self) -> Option<$working> = $thaw;
                 thaw(self)
@@ -128,61 +157,73 @@ fn bounds_of(slots: &SlotSet) -> Vec<u16> {
     slots.ranges().flat_map(|(first, last)| [first.index() as u16, last.index() as u16 + 1]).collect()
 }
 
-impl<W, F: Frozen<W>> Frozen<Option<W>> for Option<F> {
+impl<W, F: Freeze<W>> Freeze<Option<W>> for Option<F> {
     fn freeze(working: &Option<W>) -> Option<Self> {
         working.as_ref().map_or(Some(None), |value| F::freeze(value).map(Some))
     }
+}
 
+impl<W, F: Thaw<W>> Thaw<Option<W>> for Option<F> {
     fn thaw(self) -> Option<Option<W>> {
         self.map_or(Some(None), |value| value.thaw().map(Some))
     }
 }
 
-impl<W, F: Frozen<W>> Frozen<Box<W>> for Box<F> {
+impl<W, F: Freeze<W>> Freeze<Box<W>> for Box<F> {
     fn freeze(working: &Box<W>) -> Option<Self> {
         F::freeze(working).map(Box::new)
     }
+}
 
+impl<W, F: Thaw<W>> Thaw<Box<W>> for Box<F> {
     fn thaw(self) -> Option<Box<W>> {
         F::thaw(*self).map(Box::new)
     }
 }
 
-impl<V, W, E: Frozen<V>, F: Frozen<W>> Frozen<(V, W)> for (E, F) {
+impl<V, W, E: Freeze<V>, F: Freeze<W>> Freeze<(V, W)> for (E, F) {
     fn freeze(working: &(V, W)) -> Option<Self> {
         Some((E::freeze(&working.0)?, F::freeze(&working.1)?))
     }
+}
 
+impl<V, W, E: Thaw<V>, F: Thaw<W>> Thaw<(V, W)> for (E, F) {
     fn thaw(self) -> Option<(V, W)> {
         Some((self.0.thaw()?, self.1.thaw()?))
     }
 }
 
-impl<W, F: Frozen<W>> Frozen<Vec<W>> for Vec<F> {
+impl<W, F: Freeze<W>> Freeze<Vec<W>> for Vec<F> {
     fn freeze(working: &Vec<W>) -> Option<Self> {
         working.iter().map(F::freeze).collect()
     }
+}
 
+impl<W, F: Thaw<W>> Thaw<Vec<W>> for Vec<F> {
     fn thaw(self) -> Option<Vec<W>> {
         self.into_iter().map(F::thaw).collect()
     }
 }
 
-impl<W: Ord, F: Frozen<W>> Frozen<BTreeSet<W>> for Vec<F> {
+impl<W: Ord, F: Freeze<W>> Freeze<BTreeSet<W>> for Vec<F> {
     fn freeze(working: &BTreeSet<W>) -> Option<Self> {
         working.iter().map(F::freeze).collect()
     }
+}
 
+impl<W: Ord, F: Thaw<W>> Thaw<BTreeSet<W>> for Vec<F> {
     fn thaw(self) -> Option<BTreeSet<W>> {
         self.into_iter().map(F::thaw).collect()
     }
 }
 
-impl<K: Ord, W, E: Frozen<K>, F: Frozen<W>> Frozen<BTreeMap<K, W>> for Vec<(E, F)> {
+impl<K: Ord, W, E: Freeze<K>, F: Freeze<W>> Freeze<BTreeMap<K, W>> for Vec<(E, F)> {
     fn freeze(working: &BTreeMap<K, W>) -> Option<Self> {
         working.iter().map(|(key, value)| Some((E::freeze(key)?, F::freeze(value)?))).collect()
     }
+}
 
+impl<K: Ord, W, E: Thaw<K>, F: Thaw<W>> Thaw<BTreeMap<K, W>> for Vec<(E, F)> {
     fn thaw(self) -> Option<BTreeMap<K, W>> {
         // `collect` would compile a sort for each kind of map.
         let mut map = BTreeMap::new();

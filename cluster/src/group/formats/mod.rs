@@ -7,9 +7,9 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `frozen` | the conversion to the working types and back |
-//! | `version3` | the types of 0.3.0, which never change |
-//! | `version4`, `version5` | the types of 0.4.0, which never change |
-//! | `version6`, `version7` | the types of 0.5.0. Those of version 6 never change |
+//! | `version3` to `version5` | older state files, which are only read, and the types that have not changed since |
+//! | `version6` | the types of 0.5.0, which never change |
+//! | `version7` | the types that no release has yet |
 //! | `first_state` | version 1 of the file, which is only read |
 
 mod first_state;
@@ -40,13 +40,11 @@ mod working {
 }
 
 use super::versions::ProtocolVersion;
-use frozen::Frozen;
+use frozen::{Freeze, Thaw};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use version7 as newest;
 use working::{AppliedState, Envelope, Payload, SavedState};
-
-pub(super) use first_state::decode_first_state;
 
 /// The most memory that decoding one value may claim.
 const DECODED_BYTES_MAX: usize = 128 << 20;
@@ -60,26 +58,8 @@ pub(super) struct Format {
     pub state: Codec<SavedState>,
 }
 
-/// Oldest first.
+/// The versions that this release speaks, oldest first.
 pub(super) static FORMATS: &[Format] = &[
-    Format {
-        version: ProtocolVersion::V3,
-        state_version: 2,
-        message: Codec::of::<version3::Envelope>(),
-        state: Codec::of::<version3::SavedState>(),
-    },
-    Format {
-        version: ProtocolVersion::V4,
-        state_version: 3,
-        message: Codec::of::<version4::Envelope>(),
-        state: Codec::of::<version4::SavedState>(),
-    },
-    Format {
-        version: ProtocolVersion::V5,
-        state_version: 4,
-        message: Codec::of::<version5::Envelope>(),
-        state: Codec::of::<version5::SavedState>(),
-    },
     Format {
         version: ProtocolVersion::V6,
         state_version: 5,
@@ -97,6 +77,17 @@ pub(super) static FORMATS: &[Format] = &[
 impl Format {
     pub fn of(version: ProtocolVersion) -> Option<&'static Self> {
         FORMATS.iter().find(|format| format.version == version)
+    }
+}
+
+/// The reader of a `cluster/state` with this byte of version, if such files are no longer written.
+pub(super) fn retired_state_reader(state_version: u8) -> Option<fn(&[u8]) -> Option<SavedState>> {
+    match state_version {
+        1 => Some(first_state::decode_first_state),
+        2 => Some(decode::<version3::SavedState, _>),
+        3 => Some(decode::<version4::SavedState, _>),
+        4 => Some(decode::<version5::SavedState, _>),
+        _ => None,
     }
 }
 
@@ -122,10 +113,10 @@ pub(super) struct Codec<W> {
 }
 
 impl<W> Codec<W> {
-    const fn of<F: Frozen<W> + Serialize + DeserializeOwned>() -> Self {
+    const fn of<F: Freeze<W> + Thaw<W> + Serialize + DeserializeOwned>() -> Self {
         Self {
             encode: |working| bincode::serde::encode_to_vec(F::freeze(working)?, bincode::config::standard()).ok(),
-            decode: |bytes| from_bytes::<F>(bytes)?.thaw(),
+            decode: decode::<F, W>,
         }
     }
 
@@ -138,6 +129,10 @@ impl<W> Codec<W> {
     pub fn decode(&self, bytes: &[u8]) -> Option<W> {
         (self.decode)(bytes)
     }
+}
+
+fn decode<F: Thaw<W> + DeserializeOwned, W>(bytes: &[u8]) -> Option<W> {
+    from_bytes::<F>(bytes)?.thaw()
 }
 
 fn from_bytes<F: DeserializeOwned>(bytes: &[u8]) -> Option<F> {

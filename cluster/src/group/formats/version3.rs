@@ -1,7 +1,7 @@
-//! Version 3 of the protocol, with version 2 of the state file. 0.3.0 reads and writes these types, so their fields and
-//! variants never change. Only the clauses after a type's body follow the working types.
+//! Version 2 of the state file, which belongs to version 3 of the protocol and is only read, and the types that have not changed
+//! since. Their fields and variants never change. Only the clauses after a type's body follow the working types.
 
-use super::frozen::{Frozen, frozen};
+use super::frozen::{Freeze, Thaw, frozen, retired};
 use super::working;
 use crate::group::versions::ProtocolVersion;
 
@@ -15,62 +15,146 @@ pub(super) type SlotSet = Vec<u16>;
 pub(super) type Pairs<K, V> = Vec<(K, V)>;
 pub(super) type SharedTexts = Pairs<Vec<u8>, Option<Vec<u8>>>;
 
-// Messages.
-frozen! {
-    struct Envelope {
-        from: NodeId,
-        run: u64,
-        cluster: Option<GroupId>,
-        message: Message,
-    } omits {
-        newest_version: ProtocolVersion::V3,
+// Only state files of this version have these.
+retired! {
+    struct SavedState {
+        identity: Identity,
+        memories: Pairs<NodeId, Memory>,
+        log: Option<ControlLog>,
     };
 
-    enum Message {
-        Beacon(beacon: Box<Beacon>),
-        Raft { to: NodeId, message: RaftMessage },
-        Meet { beacon: Box<Beacon>, dialled: NodeAddress, is_answer: bool },
-        Declined(reason: String),
-        Invitation(applied: Box<AppliedState>),
-        Expelled { node: NodeId, run: u64, cause: Expulsion },
-        Request { number: RequestNumber, changes: Vec<MapChange> },
-        HandOver { epoch: u64, to: NodeId },
-    } lacks {
-        Shortfall,
-        Introduction,
-        FinishUpgrade,
-    };
-
-    struct Beacon {
-        node: NodeEntry,
-        service: String,
-        group: Option<GroupId>,
-        cluster_nodes: u64,
-        priority: u64,
-        life: u64,
-        end_at_start: LogEnd,
+    struct Identity {
+        id: NodeId,
+        name: Option<String>,
         version: u64,
         synced: LogEnd,
-        is_vetted: bool,
-        trusted_runs: Vec<u64>,
-        map_index: u64,
-        leader: Option<NodeAddress>,
-        applicant: Option<Applicant>,
-        promise: Option<(u64, LogEnd)>,
-        link: Option<LinkReport>,
-        committed: Option<LogEnd>,
-        resignation: Option<(u64, Option<NodeId>)>,
-        needs_replica: bool,
-        may_lead_alone: bool,
-        refuses_failover: bool,
-        is_disk_failing: bool,
-        is_stopping: bool,
-        load: NodeLoad,
+        group: Option<GroupId>,
+        former_cluster: Option<GroupId>,
+        former_group: Option<GroupId>,
+        former_users: SharedTexts,
+        is_removed: bool,
     } omits {
-        condition: working::Condition::default(),
-        unheard: None,
+        ended_group: None,
     };
 
+    struct ControlLog {
+        term: u64,
+        vote: u64,
+        commit: u64,
+        base_index: u64,
+        base_term: u64,
+        entries: Vec<LogEntry>,
+        applied: AppliedState,
+    };
+
+    struct AppliedState {
+        index: u64,
+        term: u64,
+        voters: Members,
+        learners: Members,
+        map: ClusterMap,
+    } omits {
+        version: ProtocolVersion::V3,
+    };
+
+    struct LogEntry {
+        index: u64,
+        term: u64,
+        payload: Payload,
+    };
+
+    enum Payload {
+        Empty,
+        Map(entry: MapEntry),
+        Voters(change: VoterChange),
+    };
+
+    enum MapEntry {
+        Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
+        Elect { after: u64, preferred: Option<NodeId> },
+        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members } requires { is_unanimous: false },
+        Reconfigure { after: u64, members: Members } requires { is_unanimous: false },
+        Activate { epoch: u64 },
+        NoteDown(nodes: Members),
+        Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
+    };
+
+    enum MapChange {
+        AddSlots(slots: SlotSet),
+        DeleteSlots(slots: SlotSet),
+        MarkMigrating { slot: HashSlot, to: NodeId },
+        MarkImporting { slot: HashSlot, from: NodeId },
+        MarkStable(slot: HashSlot),
+        AssignSlot { slot: HashSlot, to: NodeId, empty_in_epoch: Option<u64> },
+        BeginMigration { slots: SlotSet, to: NodeId },
+        CancelMigration(number: u64),
+        FinishMigration { number: u64, offset: u64 },
+        FailMigration { number: u64, reason: String, is_untouched: bool },
+        NotePurged { epoch: u64, slots: SlotSet },
+        Replicate(node: NodeId),
+        Detach { run: u64 },
+        Remove { node: NodeId, is_forced: bool },
+        Elect { accepts_loss: bool },
+        SetUsers { changes: SharedTexts, seen: u64 },
+        SetLibraries(texts: SharedTexts),
+        RequireEpoch(number: u64),
+        RequireNoSlots(node: NodeId),
+    };
+
+    struct ClusterMap {
+        id: GroupId,
+        nodes: Pairs<NodeId, NodeEntry>,
+        homes: Pairs<NodeId, GroupId>,
+        groups: Pairs<GroupId, GroupRecord>,
+        migrations: Pairs<u64, Migration>,
+        down: Members,
+        removed: Vec<NodeId>,
+        users: SharedTexts,
+        users_changed_at: Pairs<Vec<u8>, u64>,
+        libraries: SharedTexts,
+        requests: Pairs<NodeId, RequestOutcome>,
+    } omits {
+        catalog: working::SharedCatalog::default(),
+        waits_for_quorum: false,
+        secret: None,
+    };
+
+    struct GroupRecord {
+        nodes: Members,
+        reign: Option<Reign>,
+        election: Option<Election>,
+        member_sets: Vec<Members>,
+        slots: SlotSet,
+        leftovers: SlotSet,
+        open: Pairs<HashSlot, OpenSlot>,
+        arrived: LogEnd,
+    } omits {
+        are_sets_unanimous: false,
+    };
+
+    struct Reign {
+        epoch: u64,
+        primary: NodeId,
+        run: u64,
+        members: Members,
+        is_active: bool,
+    } omits {
+        is_unanimous: false,
+    };
+
+    struct Migration {
+        slots: SlotSet,
+        from: GroupId,
+        to: GroupId,
+        primaries: (NodeId, NodeId),
+        state: MigrationState,
+    } omits {
+        is_accepted: true,
+    };
+}
+
+// Later versions have these too.
+frozen! {
     enum Applicant {
         Waiting,
         Forms { founders: Vec<NodeId>, has_keys: bool },
@@ -95,62 +179,12 @@ frozen! {
         memory_bytes: u64,
         commands_per_second: u64,
     };
-}
-
-// The state file.
-frozen! {
-    struct SavedState {
-        identity: Identity,
-        memories: Pairs<NodeId, Memory>,
-        log: Option<ControlLog>,
-    };
-
-    struct Identity {
-        id: NodeId,
-        name: Option<String>,
-        version: u64,
-        synced: LogEnd,
-        group: Option<GroupId>,
-        former_cluster: Option<GroupId>,
-        former_group: Option<GroupId>,
-        former_users: SharedTexts,
-        is_removed: bool,
-    } omits {
-        ended_group: None,
-    };
 
     struct Memory {
         run: u64,
         version: u64,
         group: Option<GroupId>,
         synced: LogEnd,
-    };
-
-    struct ControlLog {
-        term: u64,
-        vote: u64,
-        commit: u64,
-        base_index: u64,
-        base_term: u64,
-        entries: Vec<LogEntry>,
-        applied: AppliedState,
-    };
-}
-
-// Raft's messages, entries and snapshots.
-frozen! {
-    struct RaftMessage {
-        kind: RaftKind,
-        term: u64,
-        log_term: u64,
-        index: u64,
-        commit: u64,
-        commit_term: u64,
-        is_rejection: bool,
-        rejection_hint: u64,
-        is_transfer: bool,
-        entries: Vec<LogEntry>,
-        snapshot: Option<Box<AppliedState>>,
     };
 
     enum RaftKind {
@@ -166,30 +200,6 @@ frozen! {
         TimeoutNow,
     };
 
-    struct AppliedState {
-        index: u64,
-        term: u64,
-        voters: Members,
-        learners: Members,
-        map: ClusterMap,
-    } requires {
-        version: ProtocolVersion::V3,
-    };
-
-    struct LogEntry {
-        index: u64,
-        term: u64,
-        payload: Payload,
-    };
-
-    enum Payload {
-        Empty,
-        Map(entry: MapEntry),
-        Voters(change: VoterChange),
-    } lacks {
-        RaiseVersion,
-    };
-
     enum VoterChange {
         AddLearners(nodes: Members),
         Demote(node: NodeId),
@@ -197,94 +207,11 @@ frozen! {
         Remove(node: NodeId),
     };
 
-    enum MapEntry {
-        Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
-        Elect { after: u64, preferred: Option<NodeId> },
-        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members } requires { is_unanimous: false },
-        Reconfigure { after: u64, members: Members } requires { is_unanimous: false },
-        Activate { epoch: u64 },
-        NoteDown(nodes: Members),
-        Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
-    } lacks {
-        NoteDurability,
-        NoteSecret,
-    };
-
     enum Arrival {
         Known,
         Replaces(node: NodeId),
         Listed { groups_wanted: u64, run: u64 },
         Brings { slots: SlotSet, leftovers: SlotSet, run: u64 },
-    };
-
-    enum MapChange {
-        AddSlots(slots: SlotSet),
-        DeleteSlots(slots: SlotSet),
-        MarkMigrating { slot: HashSlot, to: NodeId },
-        MarkImporting { slot: HashSlot, from: NodeId },
-        MarkStable(slot: HashSlot),
-        AssignSlot { slot: HashSlot, to: NodeId, empty_in_epoch: Option<u64> },
-        BeginMigration { slots: SlotSet, to: NodeId },
-        CancelMigration(number: u64),
-        FinishMigration { number: u64, offset: u64 },
-        FailMigration { number: u64, reason: String, is_untouched: bool },
-        NotePurged { epoch: u64, slots: SlotSet },
-        Replicate(node: NodeId),
-        Detach { run: u64 },
-        Remove { node: NodeId, is_forced: bool },
-        Elect { accepts_loss: bool },
-        SetUsers { changes: SharedTexts, seen: u64 },
-        SetLibraries(texts: SharedTexts),
-        RequireEpoch(number: u64),
-        RequireNoSlots(node: NodeId),
-    } lacks {
-        AcceptMigration,
-        SetCatalog,
-        NoteFlushed,
-    };
-}
-
-// The map.
-frozen! {
-    struct ClusterMap {
-        id: GroupId,
-        nodes: Pairs<NodeId, NodeEntry>,
-        homes: Pairs<NodeId, GroupId>,
-        groups: Pairs<GroupId, GroupRecord>,
-        migrations: Pairs<u64, Migration>,
-        down: Members,
-        removed: Vec<NodeId>,
-        users: SharedTexts,
-        users_changed_at: Pairs<Vec<u8>, u64>,
-        libraries: SharedTexts,
-        requests: Pairs<NodeId, RequestOutcome>,
-    } requires {
-        catalog: working::SharedCatalog::default(),
-        waits_for_quorum: false,
-        secret: None,
-    };
-
-    struct GroupRecord {
-        nodes: Members,
-        reign: Option<Reign>,
-        election: Option<Election>,
-        member_sets: Vec<Members>,
-        slots: SlotSet,
-        leftovers: SlotSet,
-        open: Pairs<HashSlot, OpenSlot>,
-        arrived: LogEnd,
-    } requires {
-        are_sets_unanimous: false,
-    };
-
-    struct Reign {
-        epoch: u64,
-        primary: NodeId,
-        run: u64,
-        members: Members,
-        is_active: bool,
-    } requires {
-        is_unanimous: false,
     };
 
     struct Election {
@@ -295,16 +222,6 @@ frozen! {
     enum OpenSlot {
         Migrating(group: GroupId),
         Importing(group: GroupId),
-    };
-
-    struct Migration {
-        slots: SlotSet,
-        from: GroupId,
-        to: GroupId,
-        primaries: (NodeId, NodeId),
-        state: MigrationState,
-    } requires {
-        is_accepted: true,
     };
 
     enum MigrationState {

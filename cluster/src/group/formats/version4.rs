@@ -1,19 +1,17 @@
-//! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, the entry that raises it,
-//! a node's condition, the nodes that a voter does not hear, a migration's acceptance, and the messages `Shortfall` and `Introduction`.
+//! Version 3 of the state file, which belongs to version 4 of the protocol and is only read, and the types that have not changed
+//! since. That version added the version in force, the entry that raises it, a node's condition and a migration's acceptance.
 //!
-//! This file has the types that differ from version 3, and the types that contain them. 0.4.0 has them, so
-//! their fields and variants never change.
+//! Their fields and variants never change.
 
-use super::frozen::{Frozen, frozen};
+use super::frozen::{Freeze, Thaw, frozen, retired};
 use super::version3::{
-    Applicant, Arrival, Expulsion, GroupId, GroupRecord, HashSlot, Identity, LinkReport, LogEnd, Members, Memory,
-    MigrationState, NodeAddress, NodeEntry, NodeId, NodeLoad, Pairs, RaftKind, RequestNumber, RequestOutcome,
-    SharedTexts, SlotSet, VoterChange,
+    Applicant, Arrival, GroupId, GroupRecord, HashSlot, Identity, LinkReport, LogEnd, Members, Memory, MigrationState,
+    NodeAddress, NodeEntry, NodeId, NodeLoad, Pairs, RequestNumber, RequestOutcome, SharedTexts, SlotSet, VoterChange,
 };
 use super::working;
-use crate::group::versions::ProtocolVersion;
 
-frozen! {
+// Only state files of this version have these.
+retired! {
     enum Payload {
         Empty,
         Map(entry: MapEntry),
@@ -36,20 +34,76 @@ frozen! {
         payload: Payload,
     };
 
-    struct RaftMessage {
-        kind: RaftKind,
+    struct ControlLog {
         term: u64,
-        log_term: u64,
-        index: u64,
+        vote: u64,
         commit: u64,
-        commit_term: u64,
-        is_rejection: bool,
-        rejection_hint: u64,
-        is_transfer: bool,
+        base_index: u64,
+        base_term: u64,
         entries: Vec<LogEntry>,
-        snapshot: Option<Box<AppliedState>>,
+        applied: AppliedState,
     };
 
+    struct SavedState {
+        identity: Identity,
+        memories: Pairs<NodeId, Memory>,
+        log: Option<ControlLog>,
+    };
+
+    enum MapEntry {
+        Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
+        Elect { after: u64, preferred: Option<NodeId> },
+        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members } requires { is_unanimous: false },
+        Reconfigure { after: u64, members: Members } requires { is_unanimous: false },
+        Activate { epoch: u64 },
+        NoteDown(nodes: Members),
+        Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
+    };
+
+    enum MapChange {
+        AddSlots(slots: SlotSet),
+        DeleteSlots(slots: SlotSet),
+        MarkMigrating { slot: HashSlot, to: NodeId },
+        MarkImporting { slot: HashSlot, from: NodeId },
+        MarkStable(slot: HashSlot),
+        AssignSlot { slot: HashSlot, to: NodeId, empty_in_epoch: Option<u64> },
+        BeginMigration { slots: SlotSet, to: NodeId },
+        CancelMigration(number: u64),
+        FinishMigration { number: u64, offset: u64 },
+        FailMigration { number: u64, reason: String, is_untouched: bool },
+        NotePurged { epoch: u64, slots: SlotSet },
+        Replicate(node: NodeId),
+        Detach { run: u64 },
+        Remove { node: NodeId, is_forced: bool },
+        Elect { accepts_loss: bool },
+        SetUsers { changes: SharedTexts, seen: u64 },
+        SetLibraries(texts: SharedTexts),
+        RequireEpoch(number: u64),
+        RequireNoSlots(node: NodeId),
+        AcceptMigration(number: u64),
+    };
+
+    struct ClusterMap {
+        id: GroupId,
+        nodes: Pairs<NodeId, NodeEntry>,
+        homes: Pairs<NodeId, GroupId>,
+        groups: Pairs<GroupId, GroupRecord>,
+        migrations: Pairs<u64, Migration>,
+        down: Members,
+        removed: Vec<NodeId>,
+        users: SharedTexts,
+        users_changed_at: Pairs<Vec<u8>, u64>,
+        libraries: SharedTexts,
+        requests: Pairs<NodeId, RequestOutcome>,
+    } omits {
+        catalog: working::SharedCatalog::default(),
+        waits_for_quorum: false,
+        secret: None,
+    };
+}
+
+// Later versions have these too.
+frozen! {
     struct Beacon {
         node: NodeEntry,
         service: String,
@@ -113,106 +167,6 @@ frozen! {
         memory_bytes_max: u64,
         may_evict: bool,
         replicas_min: u64,
-    };
-
-    enum Message {
-        Beacon(beacon: Box<Beacon>),
-        Raft { to: NodeId, message: RaftMessage },
-        Meet { beacon: Box<Beacon>, dialled: NodeAddress, is_answer: bool },
-        Declined(reason: String),
-        Invitation(applied: Box<AppliedState>),
-        Expelled { node: NodeId, run: u64, cause: Expulsion },
-        Request { number: RequestNumber, changes: Vec<MapChange> },
-        HandOver { epoch: u64, to: NodeId },
-        Shortfall { run: u64, had: LogEnd },
-        Introduction(addresses: Vec<NodeAddress>),
-    } lacks {
-        FinishUpgrade,
-    };
-
-    struct Envelope {
-        from: NodeId,
-        run: u64,
-        cluster: Option<GroupId>,
-        message: Message,
-    } omits {
-        newest_version: ProtocolVersion::V4,
-    };
-
-    struct ControlLog {
-        term: u64,
-        vote: u64,
-        commit: u64,
-        base_index: u64,
-        base_term: u64,
-        entries: Vec<LogEntry>,
-        applied: AppliedState,
-    };
-
-    struct SavedState {
-        identity: Identity,
-        memories: Pairs<NodeId, Memory>,
-        log: Option<ControlLog>,
-    };
-}
-
-// The map and its entries.
-frozen! {
-    enum MapEntry {
-        Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
-        Elect { after: u64, preferred: Option<NodeId> },
-        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members } requires { is_unanimous: false },
-        Reconfigure { after: u64, members: Members } requires { is_unanimous: false },
-        Activate { epoch: u64 },
-        NoteDown(nodes: Members),
-        Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
-    } lacks {
-        NoteDurability,
-        NoteSecret,
-    };
-
-    enum MapChange {
-        AddSlots(slots: SlotSet),
-        DeleteSlots(slots: SlotSet),
-        MarkMigrating { slot: HashSlot, to: NodeId },
-        MarkImporting { slot: HashSlot, from: NodeId },
-        MarkStable(slot: HashSlot),
-        AssignSlot { slot: HashSlot, to: NodeId, empty_in_epoch: Option<u64> },
-        BeginMigration { slots: SlotSet, to: NodeId },
-        CancelMigration(number: u64),
-        FinishMigration { number: u64, offset: u64 },
-        FailMigration { number: u64, reason: String, is_untouched: bool },
-        NotePurged { epoch: u64, slots: SlotSet },
-        Replicate(node: NodeId),
-        Detach { run: u64 },
-        Remove { node: NodeId, is_forced: bool },
-        Elect { accepts_loss: bool },
-        SetUsers { changes: SharedTexts, seen: u64 },
-        SetLibraries(texts: SharedTexts),
-        RequireEpoch(number: u64),
-        RequireNoSlots(node: NodeId),
-        AcceptMigration(number: u64),
-    } lacks {
-        SetCatalog,
-        NoteFlushed,
-    };
-
-    struct ClusterMap {
-        id: GroupId,
-        nodes: Pairs<NodeId, NodeEntry>,
-        homes: Pairs<NodeId, GroupId>,
-        groups: Pairs<GroupId, GroupRecord>,
-        migrations: Pairs<u64, Migration>,
-        down: Members,
-        removed: Vec<NodeId>,
-        users: SharedTexts,
-        users_changed_at: Pairs<Vec<u8>, u64>,
-        libraries: SharedTexts,
-        requests: Pairs<NodeId, RequestOutcome>,
-    } requires {
-        catalog: working::SharedCatalog::default(),
-        waits_for_quorum: false,
-        secret: None,
     };
 
     struct Migration {

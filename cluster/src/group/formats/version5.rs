@@ -1,58 +1,18 @@
-//! Version 5 of the protocol, with version 4 of the state file. It adds the map's catalog with its two changes, and the slots that a
-//! removed node remembers. A node that offers it also knows the types of [`ProtocolVersion::has_new_types`].
+//! Version 4 of the state file, which belongs to version 5 of the protocol and is only read, and the types that have not changed
+//! since. That version added the map's catalog with its two changes, and the slots that a removed node remembers.
 //!
-//! This file has the types that differ from version 4, and the types that contain them. 0.4.0 has them, so
-//! their fields and variants never change.
+//! Their fields and variants never change.
 
-use super::frozen::{Frozen, frozen};
+use super::frozen::{Freeze, Thaw, frozen, retired};
 use super::version3::{
-    Arrival, Expulsion, GroupId, GroupRecord, HashSlot, LogEnd, Members, Memory, NodeAddress, NodeEntry, NodeId, Pairs,
-    RaftKind, RequestNumber, RequestOutcome, SharedTexts, SlotSet, VoterChange,
+    Arrival, GroupId, GroupRecord, HashSlot, LogEnd, Members, Memory, NodeEntry, NodeId, Pairs, RequestNumber,
+    RequestOutcome, SharedTexts, SlotSet, VoterChange,
 };
-use super::version4::{Beacon, Migration};
+use super::version4::Migration;
 use super::working;
-use crate::group::versions::ProtocolVersion;
 
-// Messages.
-frozen! {
-    struct Envelope {
-        from: NodeId,
-        run: u64,
-        cluster: Option<GroupId>,
-        message: Message,
-    } omits {
-        newest_version: ProtocolVersion::V5,
-    };
-
-    enum Message {
-        Beacon(beacon: Box<Beacon>),
-        Raft { to: NodeId, message: RaftMessage },
-        Meet { beacon: Box<Beacon>, dialled: NodeAddress, is_answer: bool },
-        Declined(reason: String),
-        Invitation(applied: Box<AppliedState>),
-        Expelled { node: NodeId, run: u64, cause: Expulsion },
-        Request { number: RequestNumber, changes: Vec<MapChange> },
-        HandOver { epoch: u64, to: NodeId },
-        Shortfall { run: u64, had: LogEnd },
-        Introduction(addresses: Vec<NodeAddress>),
-    } lacks {
-        FinishUpgrade,
-    };
-
-    struct RaftMessage {
-        kind: RaftKind,
-        term: u64,
-        log_term: u64,
-        index: u64,
-        commit: u64,
-        commit_term: u64,
-        is_rejection: bool,
-        rejection_hint: u64,
-        is_transfer: bool,
-        entries: Vec<LogEntry>,
-        snapshot: Option<Box<AppliedState>>,
-    };
-
+// Only state files of this version have these.
+retired! {
     struct LogEntry {
         index: u64,
         term: u64,
@@ -74,16 +34,54 @@ frozen! {
         map: ClusterMap,
         version: u8,
     };
-}
 
-// The state file.
-frozen! {
     struct SavedState {
         identity: Identity,
         memories: Pairs<NodeId, Memory>,
         log: Option<ControlLog>,
     };
 
+    struct ControlLog {
+        term: u64,
+        vote: u64,
+        commit: u64,
+        base_index: u64,
+        base_term: u64,
+        entries: Vec<LogEntry>,
+        applied: AppliedState,
+    };
+
+    enum MapEntry {
+        Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
+        Elect { after: u64, preferred: Option<NodeId> },
+        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members } requires { is_unanimous: false },
+        Reconfigure { after: u64, members: Members } requires { is_unanimous: false },
+        Activate { epoch: u64 },
+        NoteDown(nodes: Members),
+        Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
+    };
+
+    struct ClusterMap {
+        id: GroupId,
+        nodes: Pairs<NodeId, NodeEntry>,
+        homes: Pairs<NodeId, GroupId>,
+        groups: Pairs<GroupId, GroupRecord>,
+        migrations: Pairs<u64, Migration>,
+        down: Members,
+        removed: Vec<NodeId>,
+        users: SharedTexts,
+        users_changed_at: Pairs<Vec<u8>, u64>,
+        libraries: SharedTexts,
+        requests: Pairs<NodeId, RequestOutcome>,
+        catalog: SharedCatalog,
+    } omits {
+        waits_for_quorum: false,
+        secret: None,
+    };
+}
+
+// Later versions have these too.
+frozen! {
     struct Identity {
         id: NodeId,
         name: Option<String>,
@@ -100,32 +98,6 @@ frozen! {
     struct EndedGroup {
         slots: SlotSet,
         leftovers: SlotSet,
-    };
-
-    struct ControlLog {
-        term: u64,
-        vote: u64,
-        commit: u64,
-        base_index: u64,
-        base_term: u64,
-        entries: Vec<LogEntry>,
-        applied: AppliedState,
-    };
-}
-
-// The map and its entries.
-frozen! {
-    enum MapEntry {
-        Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
-        Elect { after: u64, preferred: Option<NodeId> },
-        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members } requires { is_unanimous: false },
-        Reconfigure { after: u64, members: Members } requires { is_unanimous: false },
-        Activate { epoch: u64 },
-        NoteDown(nodes: Members),
-        Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
-    } lacks {
-        NoteDurability,
-        NoteSecret,
     };
 
     enum MapChange {
@@ -151,24 +123,6 @@ frozen! {
         AcceptMigration(number: u64),
         SetCatalog { bytes: Vec<u8>, seen: u64 },
         NoteFlushed { seen: u64 },
-    };
-
-    struct ClusterMap {
-        id: GroupId,
-        nodes: Pairs<NodeId, NodeEntry>,
-        homes: Pairs<NodeId, GroupId>,
-        groups: Pairs<GroupId, GroupRecord>,
-        migrations: Pairs<u64, Migration>,
-        down: Members,
-        removed: Vec<NodeId>,
-        users: SharedTexts,
-        users_changed_at: Pairs<Vec<u8>, u64>,
-        libraries: SharedTexts,
-        requests: Pairs<NodeId, RequestOutcome>,
-        catalog: SharedCatalog,
-    } requires {
-        waits_for_quorum: false,
-        secret: None,
     };
 
     struct SharedCatalog {

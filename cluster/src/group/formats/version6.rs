@@ -3,7 +3,7 @@
 //!
 //! This file has the types that differ from version 5, and the types that contain them. Their fields and variants never change.
 
-use super::frozen::{Frozen, frozen};
+use super::frozen::{Freeze, Thaw, frozen, retired};
 use super::version3::{
     Arrival, Election, Expulsion, GroupId, HashSlot, LogEnd, Members, Memory, NodeAddress, NodeEntry, NodeId, OpenSlot,
     Pairs, RaftKind, RequestNumber, RequestOutcome, SharedTexts, SlotSet, VoterChange,

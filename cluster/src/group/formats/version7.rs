@@ -2,7 +2,7 @@
 //!
 //! This file has the types that differ from version 6, and the types that contain them.
 
-use super::frozen::{Frozen, frozen};
+use super::frozen::{Freeze, Thaw, frozen, retired};
 use super::version3::{
     Arrival, Expulsion, GroupId, LogEnd, Members, Memory, NodeAddress, NodeEntry, NodeId, Pairs, RaftKind,
     RequestNumber, RequestOutcome, SharedTexts, VoterChange,

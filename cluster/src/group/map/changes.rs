@@ -123,17 +123,6 @@ impl MapChange {
         if let Self::SetLibraries(changes) = self { check_libraries(changes).err() } else { None }
     }
 
-    /// Refuses changes that some node may be unable to read while `version` is in force.
-    pub(in crate::group) fn check_version(changes: &[Self], version: ProtocolVersion) -> Result<(), Refusal> {
-        let is_about_catalog = |change: &Self| matches!(change, Self::SetCatalog { .. } | Self::NoteFlushed { .. });
-        if version < ProtocolVersion::V5 && changes.iter().any(is_about_catalog) {
-            return Err(
-                "some nodes may run a release without indexes. Finish the upgrade of all nodes first".to_owned()
-            );
-        }
-        Ok(())
-    }
-
     pub(super) fn are_valid(changes: &[Self]) -> bool {
         let is_valid = |change: &Self| {
             if let Self::FailMigration { reason, .. } = change { reason.len() <= REASON_BYTES_MAX } else { true }
@@ -186,7 +175,6 @@ impl ClusterMap {
         if !MapChange::are_valid(changes) {
             return Err(format!("at most {CHANGES_MAX} changes of the cluster can be made at once"));
         }
-        MapChange::check_version(changes, version)?;
         let mut map = self.clone();
         changes.iter().try_for_each(|change| map.change(index, version, by, change))?;
         Ok(map)

@@ -49,8 +49,7 @@ impl ReignPlanner<'_> {
 
     /// Whether the commits of this primary shall need every member.
     pub(super) fn wants_unanimity(&self, primary: NodeId) -> bool {
-        self.planner.applied.version.has_unanimous_epochs()
-            && self.beacon(primary).is_some_and(|beacon| self.shape(beacon).wants_unanimity())
+        self.beacon(primary).is_some_and(|beacon| self.shape(beacon).wants_unanimity())
     }
 
     /// Whether an election waits for the promise of a node that answers. Its last writes may be acknowledged.
@@ -67,7 +66,6 @@ impl ReignPlanner<'_> {
         let (planner, rules) = (self.planner, self.planner.rules);
         match self.beacon(primary).filter(|beacon| beacon.may_lead_alone) {
             None => (&planner.lost, rules.give_up_ms()),
-            // A primary of 0.4.0 also says that it is unreachable.
             Some(beacon) if beacon.hindrance().is_some_and(Hindrance::concerns_members) => {
                 let mut links = self.group.nodes.iter().filter_map(|node| self.beacon(*node)?.link);
                 let has_quick_replica =

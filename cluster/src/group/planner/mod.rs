@@ -17,7 +17,7 @@ use super::names::{GroupId, Members, NodeId};
 use super::node_entry::NodeEntry;
 use super::peers::Peer;
 use super::rules::FailoverRules;
-use super::versions::ProtocolVersion;
+use super::versions::{ProtocolVersion, VersionRange};
 use reigns::ReignPlanner;
 use std::collections::BTreeMap;
 
@@ -66,6 +66,10 @@ pub(super) struct Planner<'a> {
 impl Planner<'_> {
     /// The most urgent decision.
     pub fn decide(&self) -> Option<Decision> {
+        // Every node that this release talks with knows its oldest version, so this step waits for nobody.
+        if self.applied.version.is_retired() {
+            return Some(Decision::RaiseVersion(VersionRange::OFFERED.oldest));
+        }
         let about_group = |(id, group)| {
             ReignPlanner { planner: self, group, epoch_age_ms: self.epoch_ages_ms.get(id).copied().unwrap_or(0) }
                 .decide()
@@ -145,7 +149,7 @@ impl Planner<'_> {
             let safety = self.beacon(*node).and_then(|beacon| beacon.condition.safety);
             safety.is_some_and(|safety| safety.waits_for_quorum == waits_for_quorum)
         };
-        let is_due = self.applied.version >= ProtocolVersion::V6 && map.nodes.len() > 1 && map.nodes.keys().all(agrees);
+        let is_due = map.nodes.len() > 1 && map.nodes.keys().all(agrees);
         is_due.then_some(MapEntry::NoteDurability { waits_for_quorum })
     }
 

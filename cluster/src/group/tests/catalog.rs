@@ -2,7 +2,6 @@
 
 use super::mishaps::recover;
 use super::*;
-use crate::group::map::{MapEntry, RequestNumber};
 
 fn set(bytes: impl Into<Bytes>, seen: u64) -> Order {
     Order::Change(vec![MapChange::SetCatalog { bytes: bytes.into(), seen }])
@@ -74,47 +73,6 @@ fn the_largest_catalog_fits_into_a_frame_beside_the_largest_libraries() {
     applied.map = applied.map.changed_by(41, by, &changes).unwrap();
     let frame = wire::encode(&samples::envelope(Message::Invitation(Box::new(applied))), NEW.newest);
     assert!(frame.len() < wire::MESSAGE_BYTES_MAX / 2);
-}
-
-#[test]
-fn beside_an_old_node_no_change_of_the_catalog_enters_the_log() {
-    let mut group = TestGroup::formed_of(&[OLD, NEW, NEW]);
-    for (node, order) in [(1, set("early", 0)), (2, set("early", 0)), (1, flushed(0))] {
-        assert!(group.answer_to(node, order).unwrap_err().contains("Finish the upgrade"));
-    }
-    group.assert_old_nodes_understand_all();
-    group.restart_as(0, NEW);
-    group.finish_upgrade_at(0);
-    group.define(1, "now");
-}
-
-#[test]
-fn a_change_that_waits_while_its_node_joins_old_nodes_is_refused() {
-    let mut cluster = TestGroup::cluster_of(1, OLD);
-    cluster.nodes.push(TestNode::default());
-    cluster.restart_as(2, NEW);
-    cluster.deliver(2, GroupEvent::Ordered { ticket: 0, order: Order::Meet(address_of(0)) });
-    // The answer to the meeting makes the node an applicant.
-    while let Some((node, event)) = cluster.queue.pop_front() {
-        cluster.deliver(node, event);
-        if node == 2 {
-            break;
-        }
-    }
-    cluster.deliver(2, GroupEvent::Ordered { ticket: 0, order: set("late", 0) });
-    cluster.until("both are answered", |it| it.answers.len() == 2);
-    cluster.answers.sort();
-    assert!(matches!(&cluster.answers[..], [Ok(()), Err(why)] if why.contains("Finish the upgrade")));
-    cluster.assert_old_nodes_understand_all();
-}
-
-#[test]
-fn an_entry_changes_no_catalog_before_version_5() {
-    let mut map = samples::applied().map;
-    let (by, number) = (NodeId(300), RequestNumber::default());
-    let changes = vec![MapChange::SetCatalog { bytes: "early".into(), seen: 0 }];
-    map.apply(41, ProtocolVersion::V4, &MapEntry::Requested { by, number, changes });
-    assert!(map.catalog == SharedCatalog::default() && map.outcome_of(by, number).unwrap().is_err());
 }
 
 #[test]

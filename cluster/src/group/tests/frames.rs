@@ -71,11 +71,19 @@ fn no_message_puts_an_unknown_version_in_force() {
 }
 
 #[test]
-fn a_greeting_names_a_range_where_version_3_has_random_bytes() {
-    let bytes = *b"SIMURGH\x03 UP TO \x07sixteen at will.";
+fn a_greeting_names_a_range() {
+    let bytes = *b"SIMURGH\x06 UP TO \x07sixteen at will.";
     assert_eq!(Greeting::new(NEW, *b"sixteen at will.").bytes(), bytes);
     assert_eq!(Greeting::parse(bytes).unwrap().versions(), NEW);
-    assert_eq!(Greeting::parse(*b"SIMURGH\x03twenty-four random bytes").unwrap().versions(), OLD);
+}
+
+#[test]
+fn only_the_previous_release_shares_a_version() {
+    let agree = |bytes: &[u8; GREETING_BYTES]| Agreement::new(NEW, Greeting::parse(*bytes).unwrap().versions());
+    assert!(agree(b"SIMURGH\x03 UP TO \x06sixteen at will.").is_ok());
+    for older in [b"SIMURGH\x03twenty-four random bytes", b"SIMURGH\x03 UP TO \x05sixteen at will."] {
+        assert!(agree(older).unwrap_err().to_string().ends_with("Upgrade the older node, one release at a time"));
+    }
 }
 
 #[test]

@@ -22,7 +22,7 @@ impl TestGroup {
     }
 
     #[track_caller]
-    pub(super) fn assert_old_nodes_understand_all(&self) {
+    fn assert_old_nodes_understand_all(&self) {
         assert_eq!(self.versions_sent, [OLD.newest].into());
         for node in &self.nodes {
             SavedState::decode_up_to(node.file.as_ref().unwrap(), OLD.newest).unwrap();
@@ -31,7 +31,7 @@ impl TestGroup {
 
     /// Nothing is raised until the order comes.
     #[track_caller]
-    pub(super) fn finish_upgrade_at(&mut self, node: usize) {
+    fn finish_upgrade_at(&mut self, node: usize) {
         self.run(3000);
         self.assert_old_nodes_understand_all();
         assert_eq!(self.order(node, Order::FinishUpgrade), Ok(()));
@@ -159,11 +159,11 @@ fn a_cluster_whose_nodes_do_not_all_hear_each_other_waits_for_its_last_node() {
 
 #[test]
 fn a_recovery_leaves_an_upgrade_open() {
-    let mut group = TestGroup::formed_of(&[BETWEEN; 3]);
+    let mut group = TestGroup::formed_of(&[OLD; 3]);
     group.restart_as(0, NEW);
     (1..3).for_each(|node| group.kill(node));
     super::mishaps::recover(&mut group, 0);
-    SavedState::decode_up_to(group.nodes[0].file.as_ref().unwrap(), BETWEEN.newest).unwrap();
+    SavedState::decode_up_to(group.nodes[0].file.as_ref().unwrap(), OLD.newest).unwrap();
     assert_eq!(group.order(0, Order::FinishUpgrade), Ok(()));
     assert_eq!(group.view(0).version, NEW.newest);
 }
@@ -191,7 +191,7 @@ fn a_new_group_requires_its_secret_at_once() {
 
 #[test]
 fn an_upgraded_group_requires_its_secret_once_every_node_has_it() {
-    let mut group = TestGroup::formed_of(&[VersionRange { newest: ProtocolVersion::V6, ..NEW }; 3]);
+    let mut group = TestGroup::formed_of(&[OLD; 3]);
     for node in 0..3 {
         group.restart_as(node, NEW);
         group.until_whole();
@@ -214,29 +214,27 @@ fn an_upgraded_group_requires_its_secret_once_every_node_has_it() {
 }
 
 #[test]
-fn new_nodes_have_the_new_types_from_their_first_duty_on() {
-    let mut group = TestGroup::formed_of(&[NEW; 3]);
-    group.nodes.push(TestNode::default());
-    group.restart_as(3, NEW);
-    super::mishaps::recover(&mut group, 3);
-    assert!(group.leads(3) && !group.has_led_without_new_types);
-    assert!(!TestGroup::cluster(2).has_led_without_new_types);
-    assert!(TestGroup::formed_of(&[OLD, NEW, NEW]).has_led_without_new_types);
-}
+fn a_stored_retired_version_rises_to_the_oldest_although_a_node_is_away() {
+    let mut group = TestGroup::formed_of(&[OLD; 3]);
+    let ids = [0, 1].map(|node| group.view(node).own_id);
+    for index in 0..3 {
+        group.kill(index);
+        let node = &mut group.nodes[index];
+        let mut saved = SavedState::decode(node.file.as_ref().unwrap()).unwrap();
+        saved.log.as_mut().unwrap().applied.version = ProtocolVersion::V3;
+        node.file = Some(saved.encode());
+        node.versions = NEW;
+    }
+    group.start(0);
+    group.start(1);
+    assert_eq!(group.view(0).version, ProtocolVersion::V3);
+    group.run(8000);
+    assert!(group.primary().is_some());
+    assert_eq!([0, 1].map(|node| group.view(node).version), [NEW.oldest; 2]);
+    assert_eq!([0, 1].map(|node| group.view(node).own_id), ids);
 
-#[test]
-fn a_new_node_brings_keys_only_to_nodes_that_know_all_its_types() {
-    let mut group = TestGroup::of(&[NEW, OLD, NEW]);
-    group.nodes[0].data.has_keys = true;
-    group.start_all();
-    assert!(group.view(0).describe().contains("n0 has keys, and n1 runs an older release"));
-    group.nodes[1].versions = NEW;
-    group.start_all();
+    group.restart_as(2, OLD);
     group.until_whole();
-    assert_eq!(group.primary(), Some(0));
-
-    let mut group = TestGroup::of(&[NEW, OLD, NEW]);
-    group.nodes[1].data.has_keys = true;
-    group.start_all();
-    assert_eq!(group.primary(), Some(1));
+    assert_eq!(group.view(2).version, NEW.oldest);
+    group.assert_old_nodes_understand_all();
 }

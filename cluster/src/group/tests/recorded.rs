@@ -1,7 +1,7 @@
 //! The bytes of each released version. A node of that release reads and writes exactly these, so the files in `recorded/`
 //! never change. Each line has the name of a sample and its bytes.
 
-use super::{BETWEEN, NEW, OLD, samples};
+use super::{NEW, OLD, samples};
 use crate::group::condition::{ClusterWeight, Condition};
 use crate::group::consensus::{AppliedState, LogEntry, Payload};
 use crate::group::map::{MapEntry, RequestNumber};
@@ -11,9 +11,9 @@ use crate::group::wire::{Agreement, Greeting, Handshake, Side};
 use crate::group::*;
 use simurgh_protocol::SlotSet;
 
-const VERSION_3: &str = include_str!("recorded/version-3.txt");
-const VERSION_4: &str = include_str!("recorded/version-4.txt");
-const VERSION_5: &str = include_str!("recorded/version-5.txt");
+const FRAMES: &str = include_str!("recorded/frames.txt");
+const EFFECTS: &str = include_str!("recorded/effects.txt");
+const RETIRED_STATES: &str = include_str!("recorded/retired-states.txt");
 const VERSION_6: &str = include_str!("recorded/version-6.txt");
 const VERSION_7: &str = include_str!("recorded/version-7.txt");
 
@@ -22,25 +22,26 @@ fn line(name: &str, bytes: &[u8]) -> String {
     format!("{name} {}", digits.concat())
 }
 
-fn recorded(name: &str) -> Vec<u8> {
-    let digits = VERSION_3.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')).expect(name);
-    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
-}
-
-fn frame(message: Message) -> bytes::Bytes {
-    wire::encode(&samples::envelope(message), ProtocolVersion::V3)
+fn read_retired_state(name: &str) -> SavedState {
+    let digits = RETIRED_STATES.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')).expect(name);
+    let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
+    SavedState::decode(&(0..digits.len()).step_by(2).map(byte).collect::<Vec<u8>>()).unwrap()
 }
 
 /// Each node applies the entries itself, so a changed effect would give the nodes of a mixed group different maps.
-fn effects() -> Vec<String> {
-    let effect = |(name, entry)| {
-        let mut applied = samples::applied();
-        applied.map.apply(applied.index + 1, ProtocolVersion::V3, &entry);
-        assert_ne!(applied, samples::applied(), "{name} has no effect");
-        let length_and_checksum = frame(Message::Invitation(Box::new(applied))).slice(..wire::HEADER_BYTES);
-        line(&format!("effect/{name}"), &length_and_checksum)
-    };
-    samples::map_entries().into_iter().map(effect).collect()
+#[test]
+fn entries_have_their_recorded_effects() {
+    let mut written = String::new();
+    for version in [ProtocolVersion::V3, ProtocolVersion::V6] {
+        for (name, entry) in samples::map_entries() {
+            let mut applied = samples::applied();
+            applied.map.apply(applied.index + 1, version, &entry);
+            assert_ne!(applied, samples::applied(), "{name} has no effect");
+            let frame = wire::encode(&samples::envelope(Message::Invitation(Box::new(applied))), ProtocolVersion::V6);
+            written += &(line(&format!("version-{version}/{name}"), &frame[..wire::HEADER_BYTES]) + "\n");
+        }
+    }
+    assert!(written == EFFECTS, "the effects are now:\n{written}");
 }
 
 /// The bytes between nodes that bincode does not write.
@@ -60,30 +61,35 @@ fn other_frames() -> Vec<String> {
 }
 
 #[test]
-fn version_3_is_written_as_recorded() {
-    let mut lines = other_frames();
-    lines.extend(samples::messages().into_iter().map(|(name, it)| line(&format!("message/{name}"), &frame(it))));
-    lines.extend(samples::states().map(|(name, state)| line(&format!("state/{name}"), &state.encode())));
-    lines.extend(effects());
-    for (written, recorded) in lines.iter().zip(VERSION_3.lines()) {
-        assert_eq!(written, recorded);
-    }
-    assert_eq!(lines.len(), VERSION_3.lines().count());
+fn the_frames_without_a_version_are_written_as_recorded() {
+    assert_eq!(other_frames(), FRAMES.lines().collect::<Vec<_>>());
 }
 
 #[test]
-fn version_3_is_read_as_recorded() {
-    let agreement = Agreement::new(VersionRange::OFFERED, OLD).unwrap();
-    for (name, message) in samples::messages() {
-        let frame = recorded(&format!("message/{name}"));
-        assert_eq!(agreement.decode(&mut frame[..].into()), Ok(Some(samples::envelope(message))));
-    }
-    for (name, state) in samples::states() {
-        assert_eq!(SavedState::decode(&recorded(&format!("state/{name}"))), Ok(state));
+fn the_states_of_retired_versions_are_read_whole() {
+    let [(_, new), (_, full)] = samples::states();
+    assert_eq!(read_retired_state("version-3/new"), new);
+    assert_eq!(read_retired_state("version-3/full"), full);
+
+    let mut raised = full.clone();
+    let log = raised.log.as_mut().unwrap();
+    let payload = Payload::RaiseVersion(ProtocolVersion::V4);
+    log.entries.push(LogEntry { index: log.last_index() + 1, term: log.term, payload });
+    assert_eq!(read_retired_state("version-4/full"), raised);
+
+    let mut with_catalog = full;
+    with_catalog.log.as_mut().unwrap().applied = applied_with_catalog();
+    let ended = EndedGroup { slots: SlotSet::share(0, 3), leftovers: SlotSet::share(1, 3) };
+    with_catalog.identity.ended_group = Some(ended);
+    assert_eq!(read_retired_state("version-5/full"), with_catalog);
+
+    // The previous release must be able to open what this one makes of them.
+    for state in [new, raised, with_catalog] {
+        assert_eq!(SavedState::decode_up_to(&state.encode(), OLD.newest), Ok(state));
     }
 }
 
-/// The samples of version 3, a beacon for each hindrance, and the new messages.
+/// The common samples, a beacon for each hindrance, and the messages that came with version 4.
 fn messages_of_version_4() -> Vec<(String, Message)> {
     use Hindrance::*;
     let mut messages: Vec<_> = samples::messages().into_iter().collect();
@@ -121,30 +127,8 @@ fn messages_of_version_4() -> Vec<(String, Message)> {
     messages
 }
 
-/// Most types are those of version 3, so a frame's length and checksum stand for it.
-#[test]
-fn version_4_is_written_as_recorded_and_read_again() {
-    let mut lines = Vec::new();
-    for (name, message) in messages_of_version_4() {
-        let envelope = Envelope { newest_version: ProtocolVersion::V4, ..samples::envelope(message) };
-        let frame = wire::encode(&envelope, ProtocolVersion::V4);
-        lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
-        let sender = VersionRange { newest: ProtocolVersion::V4, ..OLD };
-        assert_eq!(Agreement::new(NEW, sender).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
-    }
-    for (name, mut state) in samples::states() {
-        let Some(log) = &mut state.log else { continue };
-        let payload = Payload::RaiseVersion(ProtocolVersion::V4);
-        log.entries.push(LogEntry { index: log.last_index() + 1, term: log.term, payload });
-        lines.push(line(&format!("state/{name}"), &state.encode()));
-        assert_eq!(SavedState::decode(&state.encode()), Ok(state));
-    }
-    let written = lines.join("\n") + "\n";
-    assert!(written == VERSION_4, "version 4 is now written as:\n{written}");
-}
-
 fn applied_with_catalog() -> AppliedState {
-    let mut applied = AppliedState { version: ProtocolVersion::V5, ..samples::applied() };
+    let mut applied = AppliedState { version: ProtocolVersion(5), ..samples::applied() };
     applied.map.catalog = SharedCatalog { bytes: b"\xffindexes"[..].into(), id: 31, flushed: [GroupId(7)].into() };
     applied
 }
@@ -168,26 +152,7 @@ fn messages_of_version_5() -> Vec<(String, Message)> {
     messages
 }
 
-#[test]
-fn version_5_is_written_as_recorded_and_read_again() {
-    let mut lines = Vec::new();
-    for (name, message) in messages_of_version_5() {
-        let envelope = Envelope { newest_version: ProtocolVersion::V5, ..samples::envelope(message) };
-        let frame = wire::encode(&envelope, ProtocolVersion::V5);
-        lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
-        assert_eq!(Agreement::new(NEW, BETWEEN).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
-    }
-    for (name, mut state) in samples::states() {
-        let Some(log) = &mut state.log else { continue };
-        log.applied = applied_with_catalog();
-        state.identity.ended_group = Some(EndedGroup { slots: SlotSet::share(0, 3), leftovers: SlotSet::share(1, 3) });
-        lines.push(line(&format!("state/{name}"), &state.encode()));
-        assert_eq!(SavedState::decode(&state.encode()), Ok(state));
-    }
-    let written = lines.join("\n") + "\n";
-    assert!(written == VERSION_5, "version 5 is now written as:\n{written}");
-}
-
+/// A frame's length and checksum stand for it.
 #[test]
 fn version_6_is_written_as_recorded_and_read_again() {
     let mut applied = AppliedState { version: ProtocolVersion::V6, ..applied_with_catalog() };
@@ -206,8 +171,7 @@ fn version_6_is_written_as_recorded_and_read_again() {
         let envelope = Envelope { newest_version: ProtocolVersion::V6, ..samples::envelope(message) };
         let frame = wire::encode(&envelope, ProtocolVersion::V6);
         lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
-        let sender = VersionRange { newest: ProtocolVersion::V6, ..NEW };
-        assert_eq!(Agreement::new(NEW, sender).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
+        assert_eq!(Agreement::new(NEW, OLD).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
     }
     for (name, mut state) in samples::states() {
         let Some(log) = &mut state.log else { continue };

@@ -286,7 +286,7 @@ pub fn messages() -> Vec<(String, Message)> {
 }
 
 pub fn envelope(message: Message) -> Envelope {
-    Envelope { from: B, run: 1 << 60, cluster: Some(FIRST), message, newest_version: ProtocolVersion::V3 }
+    Envelope { from: B, run: 1 << 60, cluster: Some(FIRST), message, newest_version: ProtocolVersion::V6 }
 }
 
 pub fn states() -> [(&'static str, SavedState); 2] {

@@ -127,9 +127,10 @@ impl NodeImage {
             ("counters", _) => {
                 (self.last_client_id, self.last_save_s, self.unsaved_changes) =
                     (words.number()?, words.number()?, words.number()?);
-                self.stream.ancestry = Ancestry::parse(&words.later_text());
-                self.stream.dropped_writes = words.later_text().parse().unwrap_or(0);
-                while let Ok(database) = words.later_text().parse() {
+                self.stream.ancestry = Ancestry::parse(&String::from_utf8_lossy(&words.word()?));
+                self.stream.dropped_writes = words.number()?;
+                while words.has_more() {
+                    let database = words.number()?;
                     let key = LocalKey { database, name: words.word()?.into() };
                     self.store.replication.note_local_expiry(key, Some(words.number()?));
                 }

@@ -50,9 +50,8 @@ impl RecordReader {
         self.words.next().ok_or_else(|| self.malformed())
     }
 
-    /// A word that older versions do not send, or else an empty text.
-    pub fn later_text(&mut self) -> String {
-        String::from_utf8_lossy(&self.words.next().unwrap_or_default()).into_owned()
+    pub fn has_more(&self) -> bool {
+        !self.words.as_slice().is_empty()
     }
 
     pub fn number<N: std::str::FromStr>(&mut self) -> Result<N, HandoverError> {

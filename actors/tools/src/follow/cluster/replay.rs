@@ -114,8 +114,6 @@ type Transaction<'a> = BTreeMap<HashSlot, Vec<(u32, Cow<'a, [u8]>)>>;
 pub struct StreamReplay {
     pub database: u32,
     pub json_author: Author,
-    /// Whether a command has got the author's mark.
-    pub has_marked: bool,
     /// The source waits for an acknowledgement.
     pub is_asked: bool,
 }
@@ -129,7 +127,6 @@ impl StreamReplay {
         writer: &mut TargetWriter<'_>,
     ) -> Result<()> {
         let marked = self.json_author.mark_all(batch.iter().map(|(_, bytes)| bytes));
-        self.has_marked |= marked != batch.bytes;
         let mut batch = batch;
         batch.bytes = &marked;
         let mut open: Option<Transaction<'_>> = None;

@@ -14,9 +14,8 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_cluster::replication::{CommandSplitter, PayloadFrame};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
-use simurgh_protocol::config::HostPort;
 use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem};
-use simurgh_store::verdict::{LossKind, SnapshotAuthor};
+use simurgh_store::verdict::SnapshotAuthor;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -40,8 +39,6 @@ pub struct ShardCopy<'a> {
     shard: &'a SourceShard,
     writer: TargetWriter<'a>,
     replay: StreamReplay,
-    /// The target's, until it has been named as a loss.
-    old_node: Option<&'a HostPort>,
     snapshots: u32,
     /// Since when there is no link.
     down_since_ns: Option<u64>,
@@ -50,8 +47,7 @@ pub struct ShardCopy<'a> {
 impl<'a> ShardCopy<'a> {
     pub async fn new(whole: &'a ClusterMove<'a>, shard: &'a SourceShard) -> Result<Self> {
         let writer = TargetWriter::open(&whole.target, &shard.slots, whole.tls).await?;
-        let old_node = whole.target.old_node.as_ref();
-        Ok(Self { whole, shard, writer, replay: StreamReplay::default(), old_node, snapshots: 0, down_since_ns: None })
+        Ok(Self { whole, shard, writer, replay: StreamReplay::default(), snapshots: 0, down_since_ns: None })
     }
 
     /// Ends only with an error.
@@ -158,11 +154,8 @@ impl<'a> ShardCopy<'a> {
         Ok(())
     }
 
-    fn judge_losses(&mut self) -> Result<()> {
-        let mut losses = std::mem::take(&mut self.shard.catalog.borrow_mut().losses);
-        if let Some(node) = self.old_node.take_if(|_| self.replay.has_marked) {
-            losses.add(LossKind::Data, &format!("the node {node} may run Redis's writes by other rules (upgrade it)"));
-        }
+    fn judge_losses(&self) -> Result<()> {
+        let losses = std::mem::take(&mut self.shard.catalog.borrow_mut().losses);
         self.whole.judge(&losses)
     }
 

@@ -10,11 +10,7 @@ use crate::together::{all_of, together};
 use anyhow::{Result, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_protocol::HashSlot;
-use simurgh_protocol::config::HostPort;
 use std::cell::{Cell, RefCell};
-
-/// From this version of the groups' protocol on, no node is older than 0.5.
-const PROTOCOL_WITH_MARKS: u64 = 6;
 
 pub struct TargetCluster {
     pub primaries: Vec<ListedNode>,
@@ -22,17 +18,13 @@ pub struct TargetCluster {
     pub argument_bytes_max: Cell<usize>,
     /// The search indexes that it has got from this tool.
     pub definitions: RefCell<Definitions>,
-    /// A node that may run the writes of Redis's modules by our rules, as releases before 0.5 do.
-    pub old_node: Option<HostPort>,
 }
 
 impl TargetCluster {
-    pub async fn discover(seed: &mut RemoteServer, tls: Option<&TlsClient>) -> Result<Self> {
+    pub async fn discover(seed: &mut RemoteServer) -> Result<Self> {
         let listing = NodeListing::read(seed).await?;
         let primaries = listing.primaries(&seed.url.address)?;
-        let is_upgraded = seed.info().await?.number("group_protocol") >= PROTOCOL_WITH_MARKS;
-        let old_node = if is_upgraded { None } else { find_old_node(&listing, tls).await };
-        Ok(Self { primaries, argument_bytes_max: Cell::new(usize::MAX), definitions: RefCell::default(), old_node })
+        Ok(Self { primaries, argument_bytes_max: Cell::new(usize::MAX), definitions: RefCell::default() })
     }
 
     /// An index into the primaries.
@@ -66,6 +58,7 @@ impl TargetCluster {
 
     async fn check_primary(&self, primary: &mut RemoteServer, highest_database: usize) -> Result<()> {
         let (info, address) = (primary.info().await?, primary.url.address.clone());
+        info.check_release()?;
         let mode = primary.setting("import-mode").await?;
         ensure!(
             mode.as_deref() != Some("yes"),
@@ -105,7 +98,7 @@ impl TargetCluster {
     pub async fn begin_import(&self, tls: Option<&TlsClient>) -> Result<Vec<RemoteServer>> {
         let mut primaries = self.connect(tls).await?;
         for primary in &mut primaries {
-            // An older release ignores this, and the user may lack the right to it. Then only `end_import` ends the mode.
+            // The user may lack the right to this. Then only `end_import` ends the mode.
             primary.exchange(&["CLIENT", "CAPA", "TRANSIENT-IMPORT"]).await?;
             primary.ask(&["CONFIG", "SET", "import-mode", "yes"]).await?;
         }
@@ -122,15 +115,4 @@ impl TargetCluster {
         };
         all_of(self.primaries.iter().map(end)).await.into_iter().flatten().collect()
     }
-}
-
-/// The first node that does not show a directive of 0.5.
-async fn find_old_node(listing: &NodeListing, tls: Option<&TlsClient>) -> Option<HostPort> {
-    for node in &listing.0 {
-        let asked = async { RemoteServer::connect(node.url.clone(), tls).await?.setting("accept-loss").await };
-        if !matches!(asked.await, Ok(Some(_))) {
-            return Some(node.url.address.clone());
-        }
-    }
-    None
 }
