@@ -1,4 +1,4 @@
-//! One writer's history, and the contents that its keys may have after a crash.
+//! The random writes of one writer, and the contents that its keys have after each.
 //!
 //! A writer owns its keys and uses one connection. So the keys must hold all acknowledged writes, plus a prefix of the
 //! later ones.
@@ -135,38 +135,5 @@ impl GeneratedWrite {
                 matches!(reply, RespValue::Integer(_))
             }
         }
-    }
-}
-
-/// Which number of unacknowledged writes explains `found`, if one does.
-pub fn explain(acknowledged: &Contents, unacknowledged: &[GeneratedWrite], found: &Contents) -> Option<usize> {
-    let mut contents = acknowledged.clone();
-    if contents == *found {
-        return Some(0);
-    }
-    for (at, write) in unacknowledged.iter().enumerate() {
-        write.apply(&mut contents);
-        if contents == *found {
-            return Some(at + 1);
-        }
-    }
-    None
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_beginning_of_what_was_not_acknowledged_explains() {
-        let set = |key: &str| GeneratedWrite::Set(key.into(), "v".into(), None);
-        let contents = |keys: &[&str]| keys.iter().map(|key| ((*key).to_owned(), ("v".to_owned(), None))).collect();
-        let acknowledged: Contents = contents(&["a"]);
-        let unacknowledged = [set("b"), set("c")];
-        assert_eq!(explain(&acknowledged, &unacknowledged, &contents(&["a"])), Some(0));
-        assert_eq!(explain(&acknowledged, &unacknowledged, &contents(&["a", "b"])), Some(1));
-        assert_eq!(explain(&acknowledged, &unacknowledged, &contents(&["a", "c"])), None, "out of order");
-        assert_eq!(explain(&acknowledged, &unacknowledged, &contents(&["b"])), None, "acknowledged and lost");
-        assert_eq!(explain(&acknowledged, &unacknowledged, &contents(&["a", "x"])), None, "made up");
     }
 }

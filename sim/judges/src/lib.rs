@@ -1,4 +1,4 @@
-//! Checkers of client histories, one file for each rule. The simulator and the stress run share them.
+//! Checkers of client histories, one file for each rule. The simulator and the tests of real servers share them.
 //!
 //! A judge takes a history and returns what is wrong with it. It uses no code of the server that it judges.
 #![forbid(unsafe_code)]
@@ -15,3 +15,4 @@ pub mod queue;
 pub mod random;
 pub mod search;
 pub mod series;
+pub mod writes;

@@ -14,15 +14,17 @@
 //! without persistence, and the loss must be detected.
 
 use anyhow::{Context, Result, bail};
+use simurgh_judges::writes::{KeyRule, WriteFinding, WriteHistory};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::outcome::report;
 use simurgh_tests::random::{SEED, TestRandom};
 use simurgh_tests::resp::{RespValue, write_request};
 use simurgh_tests::server::{Program, Server, our_tool};
-use simurgh_tests::writes::{Contents, GeneratedWrite, SHARED_COUNTER, explain};
+use simurgh_tests::writes::{Contents, GeneratedWrite, SHARED_COUNTER};
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// The longest time that a server lives under load.
@@ -104,16 +106,19 @@ fn run(options: &KillLoopOptions) -> Result<(usize, usize)> {
     let mut random = TestRandom::new(options.seed);
     let mut writers: Vec<KillLoopWriter> =
         (0..options.writers).map(|number| KillLoopWriter::new(number, random.bits())).collect();
-    let (mut counted, mut writes) = (0, 0);
+    let mut counted = 0;
+    let mut writes = 0;
     let acknowledged = AtomicUsize::new(0);
     for round in 0..options.rounds {
         let lives_ms = 20 + random.below(LIFE_MS_MAX);
         let rewriter = (options.rewrites && !random.one_in(4)).then(|| TestRandom::new(random.bits()));
+        let counter = SharedCounter::new(counted);
         let ended = std::thread::scope(|scope| {
             let address = server.address;
             for writer in &mut writers {
                 let acknowledged = &acknowledged;
-                scope.spawn(move || writer.write_until_the_end(address, acknowledged));
+                let counter = &counter;
+                scope.spawn(move || writer.write_until_the_end(address, counter, acknowledged));
             }
             if let Some(random) = rewriter {
                 let snapshots = &snapshots;
@@ -137,7 +142,7 @@ fn run(options: &KillLoopOptions) -> Result<(usize, usize)> {
         }
         server.launch().with_context(|| format!("round {round}: it does not come back"))?;
         writes += writers.iter().map(|writer| writer.acknowledged_now).sum::<usize>();
-        let verified = verify(server.address, &mut writers, counted);
+        let verified = verify(server.address, &mut writers, &counter);
         match verified.and_then(|now| if options.rewrites { look_at_files(&server).map(|()| now) } else { Ok(now) }) {
             Ok(now) => counted = now,
             Err(error) => {
@@ -222,23 +227,44 @@ fn check_that_files_are_named(server: &Server) -> Result<()> {
     Ok(())
 }
 
-/// Compares what is there with what each writer may expect; gives the value of the shared counter.
-fn verify(address: SocketAddr, writers: &mut [KillLoopWriter], counted: u64) -> Result<u64> {
-    let mut client = TestClient::connect(address)?;
-    let shared = match client.ask(&["GET", SHARED_COUNTER])? {
-        RespValue::Bulk(text) => String::from_utf8(text)?.parse()?,
-        RespValue::Nil => 0,
-        other => bail!("the counter is {other:?}"),
-    };
-    let sure: u64 = writers.iter().map(|writer| writer.shared_counts_now).sum();
-    let seen = writers.iter().map(|writer| writer.counter_seen).max().unwrap_or(0);
-    let perhaps: u64 =
-        writers.iter().flat_map(|writer| &writer.unacknowledged).map(GeneratedWrite::shared_counts).sum();
-    if shared < counted + sure || shared < seen || shared > counted + sure + perhaps {
-        bail!(
-            "the counter was {counted}, {sure} more were acknowledged, {perhaps} perhaps done, {seen} was read; it is {shared}"
-        );
+/// The history of the counter that all writers count up, in one life of the server.
+struct SharedCounter(Mutex<WriteHistory>);
+
+impl SharedCounter {
+    fn new(start: u64) -> Self {
+        Self(Mutex::new(WriteHistory::new(KeyRule::Counter { start })))
     }
+
+    fn history(&self) -> MutexGuard<'_, WriteHistory> {
+        self.0.lock().expect("no writer has panicked")
+    }
+
+    fn send(&self, counts: u64) -> Vec<usize> {
+        (0..counts).map(|_| self.history().send("")).collect()
+    }
+}
+
+/// The count in a reply to GET, unless that is an error.
+fn count_in(reply: &RespValue) -> Option<String> {
+    match reply {
+        RespValue::Bulk(text) => Some(String::from_utf8_lossy(text).into()),
+        RespValue::Nil => Some("0".into()),
+        _ => None,
+    }
+}
+
+/// Compares what is there with what each writer may expect; gives the value of the shared counter.
+fn verify(address: SocketAddr, writers: &mut [KillLoopWriter], counter: &SharedCounter) -> Result<u64> {
+    if let Some(finding) = writers.iter().find_map(|writer| writer.finding.as_ref()) {
+        bail!("the counter before the end: {finding}");
+    }
+    let mut client = TestClient::connect(address)?;
+    let reply = client.ask(&["GET", SHARED_COUNTER])?;
+    let count = count_in(&reply).with_context(|| format!("the counter is {reply:?}"))?;
+    if let Some(finding) = counter.history().read(&[&count]).pop() {
+        bail!("the counter: {finding}");
+    }
+    let shared: u64 = count.parse()?;
     let mut keys = 0;
     for writer in writers.iter_mut() {
         keys += writer.settle(&mut client)?;
@@ -256,9 +282,8 @@ struct KillLoopWriter {
     contents: Contents,
     unacknowledged: Vec<GeneratedWrite>,
     acknowledged_now: usize,
-    shared_counts_now: u64,
-    /// The largest value of the shared counter that a reply has shown: it must not be less later.
-    counter_seen: u64,
+    /// The first wrong value of the shared counter that a reply has shown.
+    finding: Option<WriteFinding>,
 }
 
 impl KillLoopWriter {
@@ -269,40 +294,44 @@ impl KillLoopWriter {
             contents: Contents::new(),
             unacknowledged: Vec::new(),
             acknowledged_now: 0,
-            shared_counts_now: 0,
-            counter_seen: 0,
+            finding: None,
         }
     }
 
     /// Writes until the connection ends. A refused write is an error of the server, and is reported by `settle`.
-    fn write_until_the_end(&mut self, address: SocketAddr, acknowledged: &AtomicUsize) {
+    fn write_until_the_end(&mut self, address: SocketAddr, counter: &SharedCounter, acknowledged: &AtomicUsize) {
         self.acknowledged_now = 0;
-        self.shared_counts_now = 0;
         if let Ok(mut client) = TestClient::connect(address) {
-            while self.write_batch(&mut client).is_some() {
+            while self.write_batch(&mut client, counter).is_some() {
                 acknowledged.store(1, Relaxed);
             }
         }
     }
 
     /// Sends a batch and reads what comes; nothing when the connection has ended.
-    fn write_batch(&mut self, client: &mut TestClient) -> Option<()> {
+    fn write_batch(&mut self, client: &mut TestClient, counter: &SharedCounter) -> Option<()> {
         let batch: Vec<GeneratedWrite> =
             (0..=self.random.below(BATCH_MAX)).map(|_| GeneratedWrite::random(&mut self.random, self.number)).collect();
         let mut bytes = Vec::new();
         let replies: Vec<usize> = batch.iter().map(|write| write.request(&mut bytes)).collect();
         write_request(&mut bytes, &["GET", SHARED_COUNTER]);
+        let counts: Vec<Vec<usize>> = batch.iter().map(|write| counter.send(write.shared_counts())).collect();
+        let read = counter.history().ask();
         self.unacknowledged.extend(batch);
         client.send(&bytes).ok()?;
-        for count in replies {
+        for (count, counts) in replies.into_iter().zip(counts) {
             let mut last = RespValue::Nil;
             for _ in 0..count {
                 last = client.read().ok()??.value;
             }
             self.acknowledge(&last);
+            for write in counts {
+                counter.history().acknowledge(write, None);
+            }
         }
-        if let RespValue::Bulk(text) = client.read().ok()??.value {
-            self.counter_seen = String::from_utf8_lossy(&text).parse().unwrap_or(0);
+        if let Some(count) = count_in(&client.read().ok()??.value) {
+            let finding = counter.history().show(read, 0, &[&count]).pop();
+            self.finding = self.finding.take().or(finding);
         }
         Some(())
     }
@@ -311,7 +340,6 @@ impl KillLoopWriter {
         let write = self.unacknowledged.remove(0);
         assert!(write.is_done(reply), "{write:?} was answered with {reply:?}");
         write.apply(&mut self.contents);
-        self.shared_counts_now += write.shared_counts();
         self.acknowledged_now += 1;
     }
 
@@ -328,12 +356,26 @@ impl KillLoopWriter {
             };
             found.insert(key, (String::from_utf8(value)?, at));
         }
-        if explain(&self.contents, &self.unacknowledged, &found).is_none() {
-            bail!("writer {}: {}", self.number, first_difference(&self.contents, &found, self.unacknowledged.len()));
+        if let Some(finding) = self.history().read(&[&format!("{found:?}")]).pop() {
+            let difference = first_difference(&self.contents, &found, self.unacknowledged.len());
+            bail!("writer {}, {:?}: {difference}", self.number, finding.fault);
         }
         self.contents = found;
         self.unacknowledged.clear();
         Ok(self.contents.len())
+    }
+
+    /// The writer's keys are one register. Each unacknowledged write builds on the one before it, so a gap is a wrong value.
+    fn history(&self) -> WriteHistory {
+        let mut history = WriteHistory::new(KeyRule::Register);
+        let mut contents = self.contents.clone();
+        let acknowledged = history.send(&format!("{contents:?}"));
+        history.acknowledge(acknowledged, None);
+        for write in &self.unacknowledged {
+            write.apply(&mut contents);
+            history.send(&format!("{contents:?}"));
+        }
+        history
     }
 }
 

@@ -3,7 +3,8 @@
 
 use crate::connection::{StressConnection, numbers, transaction, words};
 use crate::world::{StressWorld, lock};
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
+use simurgh_judges::writes::{ABSENT, KeyRule, WriteHistory};
 use simurgh_tests::server::Server;
 use std::path::PathBuf;
 use std::sync::Mutex;
@@ -53,14 +54,39 @@ impl CrashLedger {
         let mut read = |list| numbers(&client.insist(&format!("LRANGE {name}:{list} 0 -1"))?);
         let (list, twin) = (read("a")?, read("b")?);
         ensure!(list == twin, "half a transaction: {name} has {list:?} and {twin:?}");
-        let (last, acknowledged) = (list.last().copied().unwrap_or(0), self.acknowledged());
-        let length = last.checked_sub(1).and_then(|index| lock(&self.lengths).get(index as usize).copied());
-        let existed = last <= acknowledged + 1
-            && list.windows(2).all(|pair| pair[0] + 1 == pair[1])
-            && length.is_none_or(|length| length == list.len() as u64);
-        ensure!(existed, "a state that never existed: {name} has {list:?}");
-        ensure!(!is_durable || last >= acknowledged, "lost write: {name} ends at {last}, not at {acknowledged}");
+        if let Some(finding) = self.history(is_durable).read(&[&describe(&list)]).pop() {
+            bail!("{finding}: {name} has {list:?}");
+        }
         Ok(())
+    }
+
+    /// The list is one register, which holds a range of numbers.
+    fn history(&self, is_durable: bool) -> WriteHistory {
+        let mut history = WriteHistory::new(KeyRule::Register);
+        let lengths = lock(&self.lengths);
+        for (last, &length) in (1..).zip(lengths.iter()) {
+            let write = history.send(&range(last, length));
+            if is_durable {
+                history.acknowledge(write, None);
+            }
+        }
+        // The write that was under way may have followed a FLUSHALL.
+        for length in [1, lengths.last().map_or(1, |length| length + 1)] {
+            history.send(&range(lengths.len() as u64 + 1, length));
+        }
+        history
+    }
+}
+
+fn range(last: u64, length: u64) -> String {
+    format!("{length} numbers up to {last}")
+}
+
+fn describe(list: &[u64]) -> String {
+    match list.last() {
+        None => ABSENT.into(),
+        Some(&last) if list.windows(2).all(|pair| pair[0] + 1 == pair[1]) => range(last, list.len() as u64),
+        Some(_) => "numbers that are not in a row".into(),
     }
 }
 
