@@ -17,6 +17,7 @@ pub mod everything;
 pub mod failing_disk;
 pub mod kit;
 pub mod minimise;
+pub mod nodes;
 pub mod outcome;
 pub mod pattern;
 pub mod ports;

@@ -1,8 +1,9 @@
 //! `simurgh cluster backup` and `simurgh cluster restore`.
 
-use super::local::{LocalCluster, keys_below};
+use super::keys::keys_below;
 use simurgh_protocol::HashSlot;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, failing_tool, tool, wait_for_info, wait_until};
+use simurgh_tests::nodes::LocalCluster;
 use std::fs;
 use std::path::Path;
 

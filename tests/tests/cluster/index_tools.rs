@@ -1,7 +1,7 @@
 //! The tools carry the definitions of search indexes.
 
-use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, start, start_program, tool};
+use simurgh_tests::nodes::LocalCluster;
 use simurgh_tests::server::Server;
 
 const FILLING: &str = "FT.CREATE books PREFIX 1 b: SKIPINITIALSCAN SCHEMA title TEXT;FT.ALIASADD shelf books;\

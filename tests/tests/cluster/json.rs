@@ -1,7 +1,7 @@
 //! JSON documents in a cluster.
 
-use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, start_program, tool};
+use simurgh_tests::nodes::LocalCluster;
 
 #[test]
 #[ignore = "needs the oracles"]

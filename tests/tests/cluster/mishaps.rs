@@ -1,7 +1,7 @@
 //! Operators' commands and small troubles that cost no key in a Redis Cluster. The key `b` is in slot 3300, which node 1 has.
 
-use super::local::{LocalCluster, Stopped};
 use simurgh_tests::kit::{ask, assert_has, read, wait_for_reply, wait_until};
+use simurgh_tests::nodes::{LocalCluster, Stopped};
 use std::time::Duration;
 
 #[test]

@@ -5,7 +5,7 @@ mod backup;
 mod import;
 mod index_tools;
 mod json;
-mod local;
+mod keys;
 mod mishaps;
 mod rebalance;
 mod redirects;

@@ -1,7 +1,9 @@
 //! `simurgh cluster rebalance`.
 
-use super::local::{LocalCluster, keys_below, signal};
+use super::keys::keys_below;
 use simurgh_tests::kit::{ask, assert_has, failing_tool, info, info_number, tool, wait_until};
+use simurgh_tests::nodes::LocalCluster;
+use simurgh_tests::signal::signal;
 
 #[test]
 #[ignore = "needs the release build"]

@@ -1,7 +1,7 @@
 //! A client that follows a redirect is served there. Client libraries follow only a few.
 
-use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, wait_until};
+use simurgh_tests::nodes::LocalCluster;
 use simurgh_tests::terminal::{our_cli, run_in_pipe};
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::SeqCst;

@@ -1,10 +1,10 @@
 //! A cluster answers a query as one node would, also while slots move. The key `b` is in slot 3300, which node 1 has.
 
-use super::local::{LocalCluster, Stopped};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, info_number, is_silent, read, send, start, wait_for_reply, wait_until,
 };
+use simurgh_tests::nodes::{LocalCluster, Stopped};
 use std::time::{Duration, Instant};
 
 const CREATE: &str = "FT.CREATE i SCHEMA text TEXT n NUMERIC";

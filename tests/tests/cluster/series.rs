@@ -1,7 +1,7 @@
 //! Time series in a cluster.
 
-use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, wait_until};
+use simurgh_tests::nodes::LocalCluster;
 
 #[test]
 fn a_rule_moves_with_its_slot_and_keeps_its_open_bucket() {

@@ -1,7 +1,7 @@
 //! What holds for a whole cluster, and what a slot keeps when it moves.
 
-use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, info, read, send, wait_for_info, wait_for_reply, wait_until};
+use simurgh_tests::nodes::LocalCluster;
 
 /// The owner of the slot of `b`, which is 3300, and the other node.
 fn owner_and_other(cluster: &LocalCluster) -> (u16, u16) {

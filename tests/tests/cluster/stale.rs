@@ -1,7 +1,7 @@
 //! Commands that rest on what a node knew when they began. They must lose nothing if the cluster has changed since.
 
-use super::local::{LocalCluster, Stopped};
 use simurgh_tests::kit::{ask, assert_has, is_silent, read, send, wait_for_reply, wait_until};
+use simurgh_tests::nodes::{LocalCluster, Stopped};
 
 /// The primary that serves the key `b`, which is in slot 3300, and the other nodes.
 fn owner_and_others(cluster: &LocalCluster, nodes: u16) -> (u16, Vec<u16>) {

@@ -1,7 +1,8 @@
 //! `simurgh local-cluster --groups`, `simurgh cluster status` and `simurgh cluster restart`.
 
-use super::local::{LocalCluster, keys_below};
+use super::keys::keys_below;
 use simurgh_tests::kit::{assert_has, failing_tool, start, tool};
+use simurgh_tests::nodes::LocalCluster;
 
 #[test]
 #[ignore = "needs the release build"]

@@ -1,7 +1,7 @@
 //! Vector sets in a cluster.
 
-use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, wait_until};
+use simurgh_tests::nodes::LocalCluster;
 
 #[test]
 fn a_set_beyond_the_limits_on_requests_moves_with_its_slot() {

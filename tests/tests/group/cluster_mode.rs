@@ -1,10 +1,9 @@
 //! A group with `cluster-enabled yes`, compared with a Redis Cluster of one primary and one replica.
 
-use super::nodes::{GroupNode, free_port, primary_of, wait_until_whole};
 use simurgh_tests::kit::{
-    ask, ask_ok, assert_has, connect, failing_tool, info, read, send, start_program, wait_for_info, wait_for_reply,
-    wait_until,
+    ask, ask_ok, assert_has, connect, failing_tool, info, read, send, wait_for_reply, wait_until,
 };
+use simurgh_tests::nodes::{ClusterNode, GroupNode, primary_of, wait_until_serving, wait_until_whole};
 use simurgh_tests::server::Server;
 
 /// The primary, a replica, and a node that is not in cluster mode.
@@ -24,22 +23,13 @@ fn cluster_around(plain: GroupNode, options: &str) -> [GroupNode; 3] {
 
 /// The primary and its replica.
 fn redis_cluster() -> [Server; 2] {
-    let bus_ports = [free_port().to_string(), free_port().to_string()];
-    let [primary, replica] = bus_ports.each_ref().map(|port| {
-        start_program(
-            "redis-8.2",
-            &["--cluster-enabled", "yes", "--cluster-port", port, "--repl-diskless-sync-delay", "0"],
-        )
-    });
-    let (mut first, mut second) = (connect(&primary), connect(&replica));
-    ask_ok(&mut first, "CLUSTER ADDSLOTSRANGE 0 16383");
-    ask_ok(&mut second, &format!("CLUSTER MEET 127.0.0.1 {} {}", primary.address.port(), bus_ports[0]));
-    wait_for_reply(&mut second, &format!("CLUSTER REPLICATE {}", ask_ok(&mut first, "CLUSTER MYID")), "OK");
-    wait_for_info(&mut second, "master_link_status", "up");
-    for client in [&mut first, &mut second] {
-        wait_for_reply(client, "CLUSTER INFO", "cluster_state:ok");
-    }
-    [primary, replica]
+    let mut nodes = [(); 2].map(|()| ClusterNode::start("redis-8.2", "").unwrap());
+    let [primary, replica] = &mut nodes;
+    primary.run("CLUSTER ADDSLOTSRANGE 0 16383");
+    replica.meet(primary);
+    replica.follow(primary);
+    wait_until_serving(&mut nodes);
+    nodes.map(|node| node.server)
 }
 
 const ON_PRIMARY: &str = r##"SET a 1; MSET {a}x 1 {a}y 2; MGET a b; MGET a {a}x; ZUNION 3 a b; ZUNION 2 a b; ASKING

@@ -9,7 +9,6 @@ mod health;
 mod identity;
 mod log;
 mod membership;
-pub mod nodes;
 mod orders;
 mod passwords;
 mod peers;
@@ -20,3 +19,5 @@ mod sentinel;
 mod settings;
 mod users;
 mod writer;
+
+pub use simurgh_tests::nodes;

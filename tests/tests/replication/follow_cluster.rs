@@ -1,10 +1,10 @@
 //! `simurgh follow` from clusters of Redis and Valkey into a cluster of ours.
 
 use simurgh_protocol::{HashSlot, SlotSet};
-use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info_number, is_silent, send, start_program};
-use simurgh_tests::kit::{wait_for_info, wait_until};
-use simurgh_tests::server::{HARNESS_VARIABLES, Program, Server, free_address};
+use simurgh_tests::kit::wait_until;
+use simurgh_tests::kit::{ask_ok, assert_has, connect, failing_tool, info_number, is_silent, send, start_program};
+use simurgh_tests::nodes::{ClusterNode, primaries, wait_until_serving};
+use simurgh_tests::server::{HARNESS_VARIABLES, Program};
 use simurgh_tests::signal::signal;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
@@ -16,69 +16,35 @@ const PASSWORD: &str = "secret";
 const LIBRARY: &str =
     r##"FUNCTION LOAD REPLACE "#!lua name=shop\nredis.register_function('f', function() return 7 end)""##;
 
-struct Node {
-    server: Server,
-    client: TestClient,
-    bus_port: u16,
+/// The options of a node of `program`, with these further ones.
+fn options_of(program: &str, further: &str) -> String {
+    let own = if program == "ours" { "--group-timeout-ms 3000" } else { "--enable-debug-command yes" };
+    format!("--requirepass {PASSWORD} --masterauth {PASSWORD} {own} {further}")
 }
 
-impl Node {
-    fn start(program: &str, options: &str) -> Self {
-        let bus_port = free_address().unwrap().port();
-        let own = if program == "ours" {
-            format!("--group-port {bus_port} --group-timeout-ms 3000 --appendonly yes")
-        } else {
-            format!("--cluster-port {bus_port} --repl-diskless-sync-delay 0 --enable-debug-command yes")
-        };
-        let all = format!("--cluster-enabled yes --requirepass {PASSWORD} --masterauth {PASSWORD} {own} {options}");
-        let server = start_program(program, &all.split_whitespace().collect::<Vec<_>>());
-        let mut client = connect(&server);
-        ask_ok(&mut client, &["AUTH", PASSWORD]);
-        Self { server, client, bus_port }
-    }
-
-    /// Sends requests that are separated by `;`, and returns the last reply.
-    #[track_caller]
-    fn run(&mut self, requests: &str) -> String {
-        requests.split(';').fold(String::new(), |_, request| ask_ok(&mut self.client, request))
-    }
-
-    fn meet(&mut self, other: &Self) {
-        self.run(&format!("CLUSTER MEET 127.0.0.1 {} {}", other.server.address.port(), other.bus_port));
-    }
-
-    fn url(&self) -> String {
-        format!("redis://:{PASSWORD}@{}", self.server.address)
-    }
+fn url_of(node: &ClusterNode) -> String {
+    format!("redis://:{PASSWORD}@{}", node.server.address)
 }
 
 /// Primaries with even shares of the slots. Of two or three, the first has the tag `{b}` and the last `{a}`.
-struct Cluster(Vec<Node>);
+struct Cluster(Vec<ClusterNode>);
 
 impl Cluster {
     fn start(program: &str, count: usize, options: &str) -> Self {
-        let mut nodes: Vec<Node> = Vec::new();
-        for index in 0..count {
-            let (mut node, share) = (Node::start(program, options), SlotSet::share(index, count));
-            node.run(&format!("CLUSTER ADDSLOTSRANGE {}", share.to_string().replace('-', " ")));
-            if program == "ours" {
-                nodes.first().into_iter().for_each(|first| node.meet(first));
-            } else {
-                node.run(&format!("CLUSTER SET-CONFIG-EPOCH {}", index + 1));
-                nodes.iter().for_each(|other| node.meet(other));
-            }
-            nodes.push(node);
-        }
-        Self(nodes)
+        let share = |index| SlotSet::share(index, count).to_string().replace('-', " ");
+        let shares: Vec<String> = (0..count).map(share).collect();
+        Self(primaries(program, &shares, &options_of(program, options)).unwrap())
     }
 
     fn wait_until_whole(&mut self) {
-        for node in &mut self.0 {
-            wait_until("the cluster is whole", || node.run("CLUSTER INFO").contains("cluster_state:ok"));
-        }
+        wait_until_serving(&mut self.0);
     }
 
-    fn owner(&mut self, key: &str) -> &mut Node {
+    fn url(&self) -> String {
+        url_of(&self.0[0])
+    }
+
+    fn owner(&mut self, key: &str) -> &mut ClusterNode {
         let (slot, count) = (HashSlot::of_key(key.as_bytes()), self.0.len());
         &mut self.0[(0..count).find(|&index| SlotSet::share(index, count).contains(slot)).unwrap()]
     }
@@ -146,7 +112,7 @@ impl Follower {
         for variable in HARNESS_VARIABLES {
             command.env_remove(variable);
         }
-        command.args(["follow", &source.0[0].url(), &target.0[0].url()]).stdin(Stdio::null());
+        command.args(["follow", &source.url(), &target.url()]).stdin(Stdio::null());
         let child = command.stdout(writer.try_clone().unwrap()).stderr(writer).spawn().unwrap();
         let (sender, lines) = channel();
         std::thread::spawn(move || {
@@ -257,11 +223,9 @@ fn an_idempotent_entry_of_a_stream_is_copied() {
 fn valkey_moves_with_its_databases_through_a_failover_and_a_second_snapshot() {
     let options = "--cluster-databases 4";
     let (mut old, mut new) = clusters("valkey-9.1", (2, "--cluster-databases 4 --repl-diskless-sync no"), (3, options));
-    let mut replica = Node::start("valkey-9.1", options);
+    let mut replica = ClusterNode::start("valkey-9.1", &options_of("valkey-9.1", options)).unwrap();
     old.0.iter().for_each(|primary| replica.meet(primary));
-    let id = old.0[0].run("CLUSTER MYID");
-    wait_until("the replica knows its primary", || ask(&mut replica.client, &["CLUSTER", "REPLICATE", &id]) == "OK");
-    wait_for_info(&mut replica.client, "master_link_status", "up");
+    replica.follow(&mut old.0[0]);
     write_every_type(&mut old, "{a}1");
     for database in [2, 0] {
         old.run_everywhere(&format!("SELECT {database}"));
@@ -318,9 +282,9 @@ fn a_target_that_refuses_or_differs_ends_the_move_and_the_source_writes_on() {
     let (mut old, mut new) = clusters("redis-8.2", (2, ""), (1, ""));
     old.count_up(10);
     let plain = start_program("ours", &[]);
-    assert_has(&failing_tool(&["follow", &old.0[0].url(), &plain.address.to_string()]), "needs cluster-enabled yes");
-    assert_has(&failing_tool(&["follow", &old.0[0].url(), &old.0[1].url()]), "the same cluster");
-    assert_has(&failing_tool(&["follow", &new.0[0].url(), &old.0[0].url()]), "holds data");
+    assert_has(&failing_tool(&["follow", &old.url(), &plain.address.to_string()]), "needs cluster-enabled yes");
+    assert_has(&failing_tool(&["follow", &old.url(), &url_of(&old.0[1])]), "the same cluster");
+    assert_has(&failing_tool(&["follow", &new.url(), &old.url()]), "holds data");
 
     let mut tool = Follower::start(&old, &new);
     tool.proposal();

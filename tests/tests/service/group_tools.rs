@@ -1,144 +1,55 @@
 //! `simurgh local-cluster`, and `simurgh group` and `simurgh follow` on the group that it runs.
 
 use super::site::Site;
-use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, assert_has, connect, failing_tool, info, info_field, start, tool, wait_for_reply, wait_until,
 };
-use simurgh_tests::ports::is_free;
+use simurgh_tests::nodes::{LocalCluster, free_ports};
 use simurgh_tests::server::our_tool;
-use simurgh_tests::signal::signal;
 use std::io::Write;
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 
-const NODES: [u16; 3] = [1, 2, 3];
-const GROUP_PORT_DISTANCE: u16 = 10_000;
-
-/// The first of six free ports, for three nodes and their consoles. They and their group ports lie below those of outgoing
-/// connections, which could take a port while its node restarts.
-fn free_ports() -> u16 {
-    static TRIED: AtomicU16 = AtomicU16::new(0);
-    let own_place = (std::process::id() % 25) as u16 * 6;
-    let blocks = (0..150).map(|_| 19_000 + (own_place + TRIED.fetch_add(1, Ordering::Relaxed)) % 150 * 6);
-    let mut free =
-        blocks.filter(|&first| (first..first + 6).all(|port| is_free(port) && is_free(port + GROUP_PORT_DISTANCE)));
-    free.next().expect("six free ports")
+fn replicas_of(cluster: &LocalCluster) -> [u16; 2] {
+    let primary = cluster.primary();
+    [primary % 3 + 1, (primary + 1) % 3 + 1]
 }
 
-struct LocalCluster {
-    site: Site,
-    first_port: u16,
-    process: Option<Child>,
-}
-
-impl LocalCluster {
-    fn start() -> Self {
-        let mut cluster = Self { site: Site::new("ours"), first_port: free_ports(), process: None };
-        let [port, console_port] = [cluster.first_port, cluster.first_port + 3].map(|port| port.to_string());
-        cluster.spawn(&["--nodes", "3", "--port", &port, "--http-port", &console_port]);
-        cluster.wait_for_output("All nodes are ready");
-        cluster
-    }
-
-    fn folder(&self) -> String {
-        self.site.folder.join("group").display().to_string()
-    }
-
-    fn spawn(&mut self, options: &[&str]) {
-        let output = std::fs::File::create(self.site.folder.join("output")).unwrap();
-        let mut command = Command::new(&self.site.program);
-        command.args(["local-cluster", "--dir", &self.folder()]).args(options);
-        // No node could start with these.
-        command.env("SIMURGH_PORT", "none").env("SIMURGH_DIR", "/missing");
-        command.stdin(Stdio::null()).stdout(output.try_clone().unwrap()).stderr(output);
-        self.process = Some(command.spawn().unwrap());
-    }
-
-    #[track_caller]
-    fn wait_for_output(&self, text: &str) {
-        wait_until(text, || self.site.read("output").contains(text));
-    }
-
-    fn end_with(&mut self, name: &str) -> ExitStatus {
-        let mut process = self.process.take().unwrap();
-        signal(name, &process.id().to_string());
-        process.wait().unwrap()
-    }
-
-    fn socket(&self, node: u16) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], self.first_port + node - 1))
-    }
-
-    fn address(&self, node: u16) -> String {
-        self.socket(node).to_string()
-    }
-
-    fn client(&self, node: u16) -> TestClient {
-        TestClient::connect(self.socket(node)).unwrap()
-    }
-
-    fn is_listening(&self, node: u16) -> bool {
-        TestClient::connect(self.socket(node)).is_ok()
-    }
-
-    fn primary(&self) -> u16 {
-        info(&mut self.client(1), "group_primary").strip_prefix("node-").unwrap().parse().unwrap()
-    }
-
-    fn replicas(&self) -> [u16; 2] {
-        let primary = self.primary();
-        [primary % 3 + 1, (primary + 1) % 3 + 1]
-    }
-
-    fn run_ids(&self) -> [String; 3] {
-        NODES.map(|node| info(&mut self.client(node), "run_id"))
-    }
-
-    /// Stops a node, and keeps it down with a configuration that cannot be loaded.
-    fn break_node(&self, node: u16) {
-        self.site.write(&format!("group/node-{node}/simurgh.conf"), "maxmemory plenty\n");
-        signal("KILL", &info(&mut self.client(node), "process_id"));
-    }
-}
-
-impl Drop for LocalCluster {
-    fn drop(&mut self) {
-        if self.process.is_some() {
-            self.end_with("TERM");
-        }
-    }
+/// Kills a node, and keeps it down.
+fn break_node(cluster: &LocalCluster, node: u16) {
+    cluster.spoil_configuration(node);
+    cluster.signal(node, "KILL");
 }
 
 #[test]
 fn a_local_cluster_replaces_a_dead_primary_and_resumes_with_its_data() {
-    let mut cluster = LocalCluster::start();
+    let mut cluster = LocalCluster::start_plain_group(3);
     let first = cluster.primary();
-    cluster.wait_for_output(&format!("The primary is node-{first} at {}.", cluster.address(first)));
+    let announcement = format!("The primary is node-{first} at {}.", cluster.address(first));
+    cluster.runner.wait_for(&announcement);
     assert_eq!(ask(&mut cluster.client(first), "SET key value"), "OK");
     assert_has(&failing_tool(&["local-cluster", "--dir", &cluster.folder()]), "another local-cluster is running");
 
-    signal("KILL", &info(&mut cluster.client(first), "process_id"));
-    cluster.wait_for_output(&format!("node-{first} has ended"));
-    wait_until("a whole group", || cluster.site.read("output").matches("All nodes are ready").count() > 1);
-    assert!(cluster.end_with("INT").success());
-    assert!(!NODES.iter().any(|&node| cluster.is_listening(node)));
+    cluster.signal(first, "KILL");
+    cluster.runner.wait_for(&format!("node-{first} has ended"));
+    wait_until("a whole group", || cluster.runner.output().matches("All nodes are ready").count() > 1);
+    assert!(cluster.end_with("INT"));
+    assert!(!cluster.has_listening_nodes());
 
     assert_has(&failing_tool(&["local-cluster", "--dir", &cluster.folder(), "--nodes", "5"]), "made with --nodes 3");
-    cluster.spawn(&[]);
-    cluster.wait_for_output("All nodes are ready");
+    cluster.start_again();
     assert_eq!(ask(&mut cluster.client(cluster.primary()), "GET key"), "value");
 }
 
 #[test]
 fn each_node_of_a_local_cluster_has_a_console_on_a_free_port() {
-    let mut cluster = LocalCluster { site: Site::new("ours"), first_port: free_ports(), process: None };
-    let usual_port = cluster.first_port + 1000;
-    let _taken = TcpListener::bind(("127.0.0.1", usual_port));
-    cluster.spawn(&["--nodes", "2", "--port", &cluster.first_port.to_string()]);
-    cluster.wait_for_output("All nodes are ready");
-    let output = cluster.site.read("output");
+    let mut usual_port = 0;
+    let mut taken = None;
+    let cluster = LocalCluster::start_prepared(2, |_, first_port| {
+        usual_port = first_port + 1000;
+        taken = TcpListener::bind(("127.0.0.1", usual_port)).ok();
+        String::new()
+    });
+    let output = cluster.runner.output();
     let urls = output.lines().filter_map(|line| line.strip_prefix("  Its console is at http://")?.strip_suffix('/'));
     let consoles: Vec<SocketAddr> = urls.map(|address| address.parse().unwrap()).collect();
     assert_eq!(consoles.len(), 2, "{output}");
@@ -152,20 +63,20 @@ fn each_node_of_a_local_cluster_has_a_console_on_a_free_port() {
 
 #[test]
 fn the_nodes_of_a_killed_local_cluster_stop() {
-    let mut cluster = LocalCluster::start();
+    let mut cluster = LocalCluster::start_plain_group(3);
     cluster.end_with("KILL");
-    wait_until("the end of the nodes", || !NODES.iter().any(|&node| cluster.is_listening(node)));
+    wait_until("the end of the nodes", || !cluster.has_listening_nodes());
 }
 
 #[test]
 fn a_local_cluster_gives_up_with_the_error_of_a_node_that_cannot_start() {
-    let mut cluster = LocalCluster::start();
-    assert!(cluster.end_with("TERM").success());
-    cluster.site.write("group/node-2/simurgh.conf", "maxmemory plenty\n");
+    let mut cluster = LocalCluster::start_plain_group(3);
+    assert!(cluster.end_with("TERM"));
+    cluster.spoil_configuration(2);
     let output = failing_tool(&["local-cluster", "--dir", &cluster.folder()]);
     assert_has(&output, "node-2 cannot start");
     assert_has(&output, "maxmemory plenty");
-    assert!(!NODES.iter().any(|&node| cluster.is_listening(node)));
+    assert!(!cluster.has_listening_nodes());
 }
 
 #[test]
@@ -185,8 +96,8 @@ fn a_local_cluster_records_no_ports_that_it_cannot_use() {
 
 #[test]
 fn a_switchover_is_done_when_the_tool_returns() {
-    let cluster = LocalCluster::start();
-    let (first, [asked, chosen]) = (cluster.primary(), cluster.replicas());
+    let cluster = LocalCluster::start_plain_group(3);
+    let (first, [asked, chosen]) = (cluster.primary(), replicas_of(&cluster));
     let (address, name) = (cluster.address(asked), format!("node-{chosen}"));
     assert_has(&tool(&["group", "status", &address]), &name);
     assert_has(&tool(&["group", "switchover", &address, "--to", &name]), &format!("now {name}"));
@@ -198,7 +109,7 @@ fn a_switchover_is_done_when_the_tool_returns() {
 
 #[test]
 fn a_restart_reaches_every_node_and_the_primary_last() {
-    let cluster = LocalCluster::start();
+    let cluster = LocalCluster::start_plain_group(3);
     let (first, before) = (cluster.primary(), cluster.run_ids());
     assert_eq!(ask(&mut cluster.client(first), "SET key value"), "OK");
     let output = tool(&["group", "restart", &cluster.address(first)]);
@@ -210,9 +121,9 @@ fn a_restart_reaches_every_node_and_the_primary_last() {
 
 #[test]
 fn a_restart_stops_at_a_command_that_fails_or_restarts_nothing() {
-    let cluster = LocalCluster::start();
+    let cluster = LocalCluster::start_plain_group(3);
     let (address, before) = (cluster.address(1), cluster.run_ids());
-    let next = cluster.replicas().into_iter().min().unwrap();
+    let next = replicas_of(&cluster).into_iter().min().unwrap();
     let failing = "echo \"got $NODE_NAME $NODE_HOST:$NODE_PORT\"; exit 3";
     let output = failing_tool(&["group", "restart", &address, "--command", failing]);
     assert_has(&output, &format!("got node-{next} {}", cluster.address(next)));
@@ -224,10 +135,10 @@ fn a_restart_stops_at_a_command_that_fails_or_restarts_nothing() {
 
 #[test]
 fn a_group_with_a_dead_node_is_not_restarted_until_that_node_is_removed() {
-    let cluster = LocalCluster::start();
-    let [alive, dead] = cluster.replicas();
+    let cluster = LocalCluster::start_plain_group(3);
+    let [alive, dead] = replicas_of(&cluster);
     let (address, name) = (cluster.address(alive), format!("node-{dead}"));
-    cluster.break_node(dead);
+    break_node(&cluster, dead);
     wait_until("a bad status", || !our_tool(&["group", "status", &address]).0);
     assert_has(&failing_tool(&["group", "restart", &address]), "no node was restarted");
     assert_has(&tool(&["group", "remove", &address, &name]), "no longer in the group");
@@ -237,15 +148,15 @@ fn a_group_with_a_dead_node_is_not_restarted_until_that_node_is_removed() {
 
 #[test]
 fn recovery_acts_only_without_a_majority_and_when_the_loss_is_accepted() {
-    let cluster = LocalCluster::start();
-    let (primary, [survivor, other]) = (cluster.primary(), cluster.replicas());
+    let cluster = LocalCluster::start_plain_group(3);
+    let (primary, [survivor, other]) = (cluster.primary(), replicas_of(&cluster));
     let address = cluster.address(survivor);
     assert_eq!(ask(&mut cluster.client(primary), "SET key value"), "OK");
     wait_for_reply(&mut cluster.client(survivor), "GET key", "value");
     assert_has(&failing_tool(&["group", "recover", &address, "--accept-loss"]), "refused");
 
-    cluster.break_node(other);
-    cluster.break_node(primary);
+    break_node(&cluster, other);
+    break_node(&cluster, primary);
     let state = || info_field(&ask(&mut cluster.client(survivor), "INFO group"), "group_state").to_owned();
     wait_until("the loss of the majority", || state() == "no-majority");
     assert_has(&failing_tool(&["group", "recover", &address]), "Nothing was changed");
@@ -257,10 +168,10 @@ fn recovery_acts_only_without_a_majority_and_when_the_loss_is_accepted() {
 #[test]
 #[ignore = "needs the release build"]
 fn follow_copies_from_a_group_and_not_into_one() {
-    let (cluster, single) = (LocalCluster::start(), start(&[]));
+    let (cluster, single) = (LocalCluster::start_plain_group(3), start(&[]));
     let (primary, outside) = (cluster.address(cluster.primary()), single.address.to_string());
     assert_has(&failing_tool(&["follow", &outside, &primary]), "GROUP CREATE");
-    assert_has(&failing_tool(&["follow", &cluster.address(cluster.replicas()[0]), &outside]), &primary);
+    assert_has(&failing_tool(&["follow", &cluster.address(replicas_of(&cluster)[0]), &outside]), &primary);
     assert_eq!(ask(&mut cluster.client(cluster.primary()), "SET key value"), "OK");
     assert_has(&tool(&["follow", &primary, &outside]), "replicaof no one");
     assert_eq!(ask(&mut connect(&single), "GET key"), "value");

@@ -1,8 +1,8 @@
 //! The servers of ours that data moves into.
 
 use anyhow::{Result, ensure};
-use simurgh_tests::kit::{ask, ask_ok, connect, wait_until};
-use simurgh_tests::server::{Program, Server, free_address, our_tool};
+use simurgh_tests::nodes::{primaries, wait_until_serving};
+use simurgh_tests::server::{Program, Server, our_tool};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
@@ -38,23 +38,9 @@ fn start(options: &str) -> Result<Server> {
 }
 
 fn start_cluster(options: &str, shares: &[&str]) -> Result<Vec<Server>> {
-    let mut nodes = Vec::new();
-    let mut meeting: Option<String> = None;
-    for share in shares {
-        let bus = free_address()?.port();
-        let node = start(&format!("--cluster-enabled yes --cluster-databases 16 --group-port {bus} {options}"))?;
-        // A node that starts with keys may have taken its slots.
-        ask(&mut connect(&node), &format!("CLUSTER ADDSLOTSRANGE {share}"));
-        match &meeting {
-            Some(request) => drop(ask_ok(&mut connect(&node), request)),
-            None => meeting = Some(format!("CLUSTER MEET 127.0.0.1 {} {bus}", node.address.port())),
-        }
-        nodes.push(node);
-    }
-    for mut client in nodes.iter().map(connect) {
-        wait_until("the cluster serves", || ask(&mut client, "CLUSTER INFO").contains("cluster_state:ok"));
-    }
-    Ok(nodes)
+    let mut nodes = primaries("ours", shares, &format!("--cluster-databases 16 {options}"))?;
+    wait_until_serving(&mut nodes);
+    Ok(nodes.into_iter().map(|node| node.server).collect())
 }
 
 /// Runs a tool. Its output is the error if it fails.

@@ -1,10 +1,10 @@
 //! Failovers, moving slots and lost replies in the middle of an import.
 
 use super::{save, server_with};
-use crate::cluster::local::{LocalCluster, RunningTool};
 use simurgh_protocol::HashSlot;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask_ok, assert_has, connect, info, read, send_pipeline, start_program, tool, wait_for_info};
+use simurgh_tests::nodes::{LocalCluster, RunningTool};
 use simurgh_tests::server::Server;
 use simurgh_tests::signal::signal;
 use std::io::{Read, Write};

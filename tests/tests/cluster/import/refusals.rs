@@ -1,8 +1,8 @@
 //! What is refused before the first write.
 
 use super::{library, path_in, save, server_with};
-use crate::cluster::local::LocalCluster;
 use simurgh_tests::kit::{ask_ok, assert_has, connect, failing_tool, info_number, tool};
+use simurgh_tests::nodes::LocalCluster;
 use simurgh_tests::server::Server;
 use std::fs;
 

@@ -1,9 +1,9 @@
 //! A running server as the source, read by SCAN and DUMP.
 
 use super::{digest, library, server_with};
-use crate::cluster::local::LocalCluster;
 use simurgh_tests::everything::{Abilities, fill, same};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, start_program, tool};
+use simurgh_tests::nodes::LocalCluster;
 use simurgh_tests::server::Server;
 
 fn url_of(server: &Server) -> String {

@@ -1,10 +1,11 @@
 //! Files of Redis, Valkey and Simurgh give equal values in each kind of target.
 
 use super::{digest, library, path_in, save, server_with};
-use crate::cluster::local::{LocalCluster, keys_below};
+use crate::cluster::keys::keys_below;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::{Abilities, contents, fill, same};
 use simurgh_tests::kit::{ask_ok, assert_has, connect, failing_tool, run_background_job, start_program, tool};
+use simurgh_tests::nodes::LocalCluster;
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::collections::BTreeMap;

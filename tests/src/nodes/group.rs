@@ -1,15 +1,20 @@
 //! A group that begins with GROUP CREATE, and that further nodes join.
 
-use simurgh_tests::failing_disk::shim;
-use simurgh_tests::kit::{ask, connect, info_field, start_program, wait_until};
-use simurgh_tests::server::{Program, Server, free_address};
+use crate::failing_disk::shim;
+use crate::kit::{ask, connect, info_field, start_program, wait_until};
+use crate::server::{Program, Server, free_address};
 
+/// A server that can be in a group. A failing test prints its log.
 pub struct GroupNode {
+    /// The process.
     pub server: Server,
+    /// Its `group-node-name`.
     pub name: String,
+    /// Its `group-port`.
     pub group_port: u16,
 }
 
+/// A port that no other test gets.
 pub fn free_port() -> u16 {
     free_address().expect("a free port").port()
 }
@@ -53,17 +58,19 @@ impl GroupNode {
     /// A field of INFO group, or nothing if the connection ends first.
     pub fn field(&self, name: &str) -> String {
         let reply = connect(&self.server).ask(&["INFO", "group"]);
-        reply.map(|reply| info_field(&simurgh_tests::kit::text(&reply), name).to_owned()).unwrap_or_default()
+        reply.map(|reply| info_field(&crate::kit::text(&reply), name).to_owned()).unwrap_or_default()
     }
 
+    /// Waits until a field of INFO group has this value.
     #[track_caller]
     pub fn wait_for(&self, name: &str, value: &str) {
         wait_until(&format!("{} says {name}:{value}", self.name), || self.field(name) == value);
     }
 
+    /// Sends a signal such as `STOP`.
     pub fn signal(&self, signal: &str) {
         let process = self.server.process_id().expect("the server runs").to_string();
-        simurgh_tests::signal::signal(signal.trim_start_matches('-'), &process);
+        crate::signal::signal(signal.trim_start_matches('-'), &process);
     }
 }
 
@@ -84,6 +91,7 @@ pub fn is_whole(nodes: &[&GroupNode]) -> bool {
     })
 }
 
+/// Waits for [`is_whole`].
 #[track_caller]
 pub fn wait_until_whole(nodes: &[&GroupNode]) {
     wait_until("the group is whole", || is_whole(nodes));

@@ -1,15 +1,14 @@
-//! A cluster that `simurgh local-cluster` runs, and a tool that runs beside the test.
+//! A group or a cluster that `simurgh local-cluster` runs. Its nodes are numbered from 1.
 
-use simurgh_protocol::HashSlot;
-use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, info, text, wait_until};
-use simurgh_tests::ports::is_free;
-use simurgh_tests::server::{HARNESS_VARIABLES, Program, our_tool};
-pub use simurgh_tests::signal::signal;
+use super::tool::RunningTool;
+use crate::client::TestClient;
+use crate::kit::{ask, ask_ok, info, text, wait_until};
+use crate::ports::is_free;
+use crate::server::our_tool;
+use crate::signal::signal;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 
 const NODES_MAX: u16 = 6;
@@ -18,8 +17,11 @@ const BLOCK_PORTS: u16 = 2 * NODES_MAX;
 const GROUP_PORT_DISTANCE: u16 = 10_000;
 /// These ports and their group ports lie below those of outgoing connections, which could take one during a restart.
 const PORTS_DEFAULT: &str = "18000-18999";
+/// No node could start with these, so `local-cluster` must keep them from its nodes.
+const MISLEADING_VARIABLES: [(&str, &str); 2] = [("SIMURGH_PORT", "none"), ("SIMURGH_DIR", "/missing")];
 
-fn free_ports() -> u16 {
+/// The first of twelve free ports in a row, whose group ports are free too.
+pub fn free_ports() -> u16 {
     static TRIED: AtomicU16 = AtomicU16::new(0);
     let range = std::env::var("SIMURGH_PORTS").unwrap_or_else(|_| PORTS_DEFAULT.to_owned());
     let (low, high) = range.split_once('-').unwrap();
@@ -32,51 +34,7 @@ fn free_ports() -> u16 {
     found.expect("free ports")
 }
 
-pub struct RunningTool {
-    process: Child,
-    output: PathBuf,
-}
-
-impl RunningTool {
-    pub fn start(words: &[&str], output: &Path) -> Self {
-        let (mut command, file) = (Command::new(Program::Ours.path().unwrap()), fs::File::create(output).unwrap());
-        for variable in HARNESS_VARIABLES {
-            command.env_remove(variable);
-        }
-        command.args(words).stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file);
-        Self { process: command.spawn().unwrap(), output: output.to_owned() }
-    }
-
-    pub fn output(&self) -> String {
-        fs::read_to_string(&self.output).unwrap()
-    }
-
-    #[track_caller]
-    pub fn wait_for(&mut self, text: &str) {
-        wait_until(text, || self.process.try_wait().unwrap().is_some() || self.output().contains(text));
-        assert!(self.output().contains(text), "{}", self.output());
-    }
-
-    pub fn interrupt(&mut self) {
-        if self.process.try_wait().unwrap().is_none() {
-            signal("INT", &self.process.id().to_string());
-        }
-    }
-
-    /// Whether it has succeeded, and its output.
-    pub fn end(&mut self) -> (bool, String) {
-        (self.process.wait().unwrap().success(), self.output())
-    }
-}
-
-impl Drop for RunningTool {
-    fn drop(&mut self) {
-        self.interrupt();
-        let _ = self.process.wait();
-    }
-}
-
-pub struct Folder(PathBuf);
+struct Folder(PathBuf);
 
 impl Drop for Folder {
     fn drop(&mut self) {
@@ -84,7 +42,9 @@ impl Drop for Folder {
     }
 }
 
+/// Dropping it ends the nodes, and removes their folder.
 pub struct LocalCluster {
+    /// `simurgh local-cluster`.
     pub runner: RunningTool,
     folder: Folder,
     first_port: u16,
@@ -92,9 +52,14 @@ pub struct LocalCluster {
 }
 
 impl LocalCluster {
-    /// As a user starts it.
+    /// A cluster, as a user starts it.
     pub fn start(nodes: u16, groups: u16) -> Self {
-        Self::run(nodes, Some(groups), |_, _| {})
+        Self::start_prepared(nodes, |_, first_port| format!("--groups {groups} --http-port {}", first_port + NODES_MAX))
+    }
+
+    /// One group, as a user starts it.
+    pub fn start_plain_group(nodes: u16) -> Self {
+        Self::start_prepared(nodes, |_, first_port| format!("--http-port {}", first_port + NODES_MAX))
     }
 
     /// As if an earlier run had left files, to which the user has added `settings`.
@@ -109,7 +74,8 @@ impl LocalCluster {
     }
 
     fn resume(nodes: u16, groups: Option<u16>, settings: &str) -> Self {
-        Self::run(nodes, groups, |folder, first_port| {
+        Self::start_prepared(nodes, |folder, first_port| {
+            let options = groups.map(|groups| format!("--groups {groups}")).unwrap_or_default();
             let groups = groups.map(|groups| format!("groups {groups}\n")).unwrap_or_default();
             fs::write(folder.join("local-cluster.txt"), format!("nodes {nodes}\n{groups}port {first_port}\n")).unwrap();
             let peers: String = (first_port..first_port + nodes).map(|port| format!(" 127.0.0.1:{port}")).collect();
@@ -121,46 +87,71 @@ impl LocalCluster {
                 fs::create_dir(folder.join(format!("node-{node}"))).unwrap();
                 fs::write(folder.join(format!("node-{node}/simurgh.conf")), config).unwrap();
             }
+            options
         })
     }
 
-    fn run(nodes: u16, groups: Option<u16>, prepare: impl FnOnce(&Path, u16)) -> Self {
+    /// `prepare` gets the empty folder and the first port, and returns further options for `local-cluster`.
+    pub fn start_prepared(nodes: u16, prepare: impl FnOnce(&Path, u16) -> String) -> Self {
         assert!(nodes <= NODES_MAX, "the next ports belong to another test");
         let first_port = free_ports();
         let folder = Folder(std::env::temp_dir().join(format!("simurgh-tools-{}-{first_port}", std::process::id())));
         fs::create_dir_all(&folder.0).unwrap();
-        prepare(&folder.0, first_port);
-        let groups = groups.map(|groups| format!(" --groups {groups}")).unwrap_or_default();
-        let is_new = !folder.0.join("local-cluster.txt").exists();
-        let consoles = if is_new { format!(" --http-port {}", first_port + NODES_MAX) } else { String::new() };
-        let options = format!("local-cluster --nodes {nodes}{groups} --port {first_port}{consoles} --dir");
-        let words: Vec<&str> = options.split(' ').chain(folder.0.to_str()).collect();
-        let runner = RunningTool::start(&words, &folder.0.join("output"));
-        let mut cluster = Self { runner, folder, first_port, nodes };
-        cluster.runner.wait_for("All nodes are ready");
-        cluster
+        let options = format!("--nodes {nodes} --port {first_port} {}", prepare(&folder.0, first_port));
+        Self { runner: run_in(&folder.0, &options), folder, first_port, nodes }
     }
 
+    /// Ends `local-cluster` with a signal, and returns whether it has succeeded.
+    pub fn end_with(&mut self, signal: &str) -> bool {
+        self.runner.signal(signal);
+        self.runner.end().0
+    }
+
+    /// After its end, runs `local-cluster` with nothing but the folder.
+    pub fn start_again(&mut self) {
+        self.runner = run_in(&self.folder.0, "");
+    }
+
+    /// The `--dir` of `local-cluster`.
+    pub fn folder(&self) -> String {
+        self.folder.0.display().to_string()
+    }
+
+    /// A file in the folder.
     pub fn path(&self, name: &str) -> String {
         self.folder.0.join(name).display().to_string()
     }
 
+    /// Starts a tool beside the test.
     pub fn spawn(&self, words: &[&str]) -> RunningTool {
         RunningTool::start(words, &self.folder.0.join("tool-output"))
     }
 
+    /// A node's `HOST:PORT`.
     pub fn address(&self, node: u16) -> String {
-        format!("127.0.0.1:{}", self.first_port + node - 1)
+        self.socket(node).to_string()
     }
 
+    fn socket(&self, node: u16) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], self.first_port + node - 1))
+    }
+
+    /// A new connection to a node.
     pub fn client(&self, node: u16) -> TestClient {
-        TestClient::connect(SocketAddr::from(([127, 0, 0, 1], self.first_port + node - 1))).unwrap()
+        TestClient::connect(self.socket(node)).unwrap()
     }
 
+    /// Whether any node takes connections.
+    pub fn has_listening_nodes(&self) -> bool {
+        (1..=self.nodes).any(|node| TestClient::connect(self.socket(node)).is_ok())
+    }
+
+    /// The reply of a node. An error fails the test.
     pub fn ask(&self, node: u16, request: &str) -> String {
         ask_ok(&mut self.client(node), request)
     }
 
+    /// The reply of each node.
     pub fn ask_all(&self, request: &str) -> Vec<String> {
         (1..=self.nodes).map(|node| self.ask(node, request)).collect()
     }
@@ -168,8 +159,7 @@ impl LocalCluster {
     /// Waits for the primary of the only group. Nodes may be down.
     pub fn primary(&self) -> u16 {
         let is_primary = |node: &u16| {
-            let asked = TestClient::connect(self.address(*node).parse().unwrap())
-                .and_then(|mut client| client.ask(&["INFO", "group"]));
+            let asked = TestClient::connect(self.socket(*node)).and_then(|mut client| client.ask(&["INFO", "group"]));
             asked.is_ok_and(|reply| text(&reply).contains("group_role:primary"))
         };
         let mut found = None;
@@ -180,18 +170,27 @@ impl LocalCluster {
         found.unwrap()
     }
 
+    /// These change with each start of a node.
     pub fn run_ids(&self) -> Vec<String> {
         (1..=self.nodes).map(|node| info(&mut self.client(node), "run_id")).collect()
     }
 
+    /// Sends a signal such as `KILL` to a node.
     pub fn signal(&self, node: u16, name: &str) {
         signal(name, &info(&mut self.client(node), "process_id"));
     }
 
+    /// Gives a node a configuration that cannot be loaded, which keeps it down once it has ended.
+    pub fn spoil_configuration(&self, node: u16) {
+        fs::write(self.path(&format!("node-{node}/simurgh.conf")), "maxmemory plenty\n").unwrap();
+    }
+
+    /// All that a node has logged.
     pub fn log(&self, node: u16) -> String {
         fs::read_to_string(self.path(&format!("node-{node}/simurgh.log"))).unwrap()
     }
 
+    /// Waits until `simurgh cluster status` is content.
     pub fn wait_until_whole(&self) {
         wait_until("a whole cluster", || our_tool(&["cluster", "status", &self.address(1)]).0);
     }
@@ -204,15 +203,26 @@ impl LocalCluster {
         counts.filter(|&count| count > 0).collect()
     }
 
+    /// Connects to all nodes.
     pub fn router(&self) -> Router {
         Router { first_port: self.first_port, clients: (1..=self.nodes).map(|node| self.client(node)).collect() }
     }
+}
+
+/// Runs `local-cluster` until its nodes are ready.
+fn run_in(folder: &Path, options: &str) -> RunningTool {
+    let mut words = vec!["local-cluster", "--dir", folder.to_str().unwrap()];
+    words.extend(options.split_whitespace());
+    let mut runner = RunningTool::start_with(&words, &MISLEADING_VARIABLES, &folder.join("output"));
+    runner.wait_for("All nodes are ready");
+    runner
 }
 
 /// A process that stands still until this is dropped.
 pub struct Stopped(String);
 
 impl Stopped {
+    /// Stops a node.
     pub fn new(cluster: &LocalCluster, node: u16) -> Self {
         let process = info(&mut cluster.client(node), "process_id");
         signal("STOP", &process);
@@ -233,28 +243,26 @@ pub struct Router {
 }
 
 impl Router {
+    /// Selects the database on all nodes.
     pub fn select(&mut self, database: u32) {
         self.clients.iter_mut().for_each(|client| drop(ask_ok(client, &format!("SELECT {database}"))));
     }
 
+    /// Asks the first node, and then the one that it names.
     pub fn ask(&mut self, request: &str) -> String {
         let reply = ask(&mut self.clients[0], request);
         let Some((_, port)) = reply.strip_prefix("MOVED").and_then(|rest| rest.rsplit_once(':')) else { return reply };
         ask(&mut self.clients[usize::from(port.parse::<u16>().unwrap() - self.first_port)], request)
     }
 
+    /// Gives each key its own name as a value, padded to so many bytes.
     pub fn fill(&mut self, keys: &[String], bytes: usize) {
         keys.iter().for_each(|key| assert_eq!(self.ask(&format!("SET {key} {key:x<bytes$}")), "OK"));
     }
 
+    /// Fails unless the keys have the values of [`Self::fill`].
     #[track_caller]
     pub fn assert_filled(&mut self, keys: &[String]) {
         keys.iter().for_each(|key| assert_eq!(self.ask(&format!("GET {key}")).trim_end_matches('x'), key));
     }
-}
-
-/// Names of keys whose slots lie below `end`.
-pub fn keys_below(end: usize, count: usize) -> Vec<String> {
-    let keys = (0..).map(|number| format!("key:{number}"));
-    keys.filter(|key| HashSlot::of_key(key.as_bytes()).index() < end).take(count).collect()
 }
