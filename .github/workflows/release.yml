@@ -20,7 +20,7 @@ jobs:
     env:
       ARCH: ${{ matrix.arch }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compare the tag with the version
@@ -76,7 +76,7 @@ jobs:
           merge-multiple: true
       - run: sha256sum simurgh* >SHA256SUMS
       - id: provenance
-        uses: actions/attest-build-provenance@v2
+        uses: actions/attest-build-provenance@v4
         with:
           subject-checksums: SHA256SUMS
       - name: Make the draft release
