@@ -6,8 +6,8 @@
 //!
 //! In cluster mode the password also admits other machines, because the files of a Redis Cluster have no other secret.
 //!
-//! A group that 0.5.0 or an earlier release formed has made no secret yet. Until it has, a peer may name the ids of the map instead. From another machine,
-//! it must then prove the digest of the password.
+//! A group that 0.5.0 or an earlier release formed has made no secret yet. Until it has, a peer may name the ids of the map
+//! instead. From another machine, it must then prove the digest of the password.
 
 use super::encryption::Encryption;
 use super::{Bus, BusError};

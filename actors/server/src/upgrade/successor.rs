@@ -145,7 +145,8 @@ impl PredecessorLink {
     }
 }
 
-/// A rollback to an older release could not read what this one writes. The old process does not name its release, so its binary is asked.
+/// A rollback to an older release could not read what this one writes. The old process does not name its release,
+/// so its binary is asked.
 fn check_predecessor() -> anyhow::Result<()> {
     let program = format!("/proc/{}/exe", std::os::unix::process::parent_id());
     // The system hides the binary of a process with file capabilities, which must not prevent its upgrade.
