@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 AREAS = {
-    "persistence": "actors/store/src/persistence actors/store/src/log_writer actors/store/src/stream",
+    "persistence": "actors/store/src/persistence actors/store/src/log_host.rs actors/log/src",
     "replication": "actors/replication/src cluster/src/replication",
     "groups": "cluster/src/group actors/group/src",
     "migrations": "actors/replication/src/migration.rs actors/replication/src/slots cluster/src/migration",

@@ -43,6 +43,7 @@ const FLOORS: &[(&str, &str, Uses)] = &[
     ("simurgh-cluster", "cluster", Uses::Only(&["simurgh-protocol"])),
     ("simurgh-scripting", "actors/scripting", Uses::Only(&["simurgh-protocol"])),
     ("simurgh-kernel", "actors/kernel", Uses::Only(&["simurgh-protocol", "simurgh-processor"])),
+    ("simurgh-log", "actors/log", Uses::AllBelow),
     ("simurgh-store", "actors/store", Uses::AllBelow),
     ("simurgh-node", "actors/node", Uses::AllBelow),
     ("simurgh-replication", "actors/replication", Uses::AllBelow),
@@ -199,6 +200,7 @@ fn no_import_circle_crosses_two_folders() {
         "actors/node/src/",
         "actors/node/src/execution/",
         "actors/store/src/",
+        "actors/log/src/",
         "storage/formats/src/",
         "cluster/src/",
     ] {

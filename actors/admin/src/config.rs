@@ -7,6 +7,7 @@ use super::durability::wait_while;
 use super::persistence::begin;
 use simurgh_group::{check_directives, conflict_with_group, move_sentinel_port};
 use simurgh_kernel::{probe, process};
+use simurgh_log::{AofStage, BacklogLimits, FsyncMode, LogEvent, StreamEvent, mode_of};
 use simurgh_node::Node;
 use simurgh_node::access::last_guard;
 use simurgh_node::access::tls::LoadedTls;
@@ -27,8 +28,6 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::persistence::snapshotter::SnapshotJob;
 use simurgh_store::shard::AllShards;
-use simurgh_store::stream::BacklogLimits;
-use simurgh_store::stream::log::{AofStage, FsyncMode, mode_of};
 use std::ffi::OsStr;
 use std::io::ErrorKind;
 use std::os::unix::ffi::OsStrExt;
@@ -173,7 +172,7 @@ impl PreparedChange {
 
     /// Binds the addresses, which may still fail, and puts the change in force. The caller holds `Configuration::changing`.
     fn apply(self, node: &Arc<Node>) -> Result<(), SetError> {
-        if node.store.commitment.is_in_group() && !self.change.changed.is_empty() {
+        if node.store.log.status().is_in_group && !self.change.changed.is_empty() {
             check_password_change(node, &self.change)?;
             let moves = self.addresses.as_ref().map(|(_, key)| *key);
             let secrets_of = |settings: &ConfigValues| {
@@ -267,12 +266,12 @@ fn cannot_listen(key: ConfigKey, error: &BindError) -> SetError {
 fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
     let log = &node.store.log;
     match effect {
-        ConfigEffect::SetFsync if node.store.commitment.is_in_group() => log.set_group_durability(config),
-        ConfigEffect::SetFsync if log.mode() != FsyncMode::Off => log.set_mode(mode_of(config)),
+        ConfigEffect::SetFsync if node.store.log.status().is_in_group => log.tell(LogEvent::durability_of(config)),
+        ConfigEffect::SetFsync if log.status().mode != FsyncMode::Off => log.tell(LogEvent::ModeSet(mode_of(config))),
         ConfigEffect::SetTimestamps => node.store.set_timestamps(config.aof_tells_time),
         ConfigEffect::LimitClients => {
             node.clients.enforce_limits(&node.configuration.current());
-            node.store.stream.set_limits(BacklogLimits::of(config));
+            node.store.log.tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(config)));
         }
         ConfigEffect::ConfigureLog => node.process.configure_log.into_iter().for_each(|configure| configure(config)),
         ConfigEffect::SwitchAof | ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
@@ -283,7 +282,7 @@ fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
 fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
     client.node.store.enable_aof(&client.node.store.shards.of_command(shards));
     // Half of a transaction must not be part of the base.
-    let may_begin = !client.session.rules.is_nested && client.node.store.log.stage() == AofStage::Scheduled;
+    let may_begin = !client.session.rules.is_nested && client.node.store.log.status().stage == AofStage::Scheduled;
     if !may_begin || begin(client, shards, SnapshotJob::Rewrite).is_none() {
         tracing::info!("The append-only file starts when the running snapshot, transaction or load has ended");
     }
@@ -320,7 +319,7 @@ fn check_aof(node: &Node, change: &ConfigChange) -> Result<(), SetError> {
     };
     let cause = match probed {
         Err(error) if error.kind() != ErrorKind::Unsupported => error.to_string(),
-        _ if node.store.log.stage() == AofStage::Failed => {
+        _ if node.store.log.status().stage == AofStage::Failed => {
             "its last rewrite has failed, and BGREWRITEAOF tries again".to_owned()
         }
         _ => return Ok(()),
@@ -332,7 +331,7 @@ fn check_aof(node: &Node, change: &ConfigChange) -> Result<(), SetError> {
 /// Waits until the file is created. If it cannot be, `undo` takes the whole CONFIG SET back.
 async fn confirm_aof(node: Arc<Node>, undo: SecretWords) -> Result<(), CommandError> {
     wait_while(node.clone(), &[AofStage::Opening]).await;
-    let has_failed = || node.store.log.stage() == AofStage::Failed && !node.store.log.is_stalled();
+    let has_failed = || node.store.log.status().stage == AofStage::Failed && !node.store.log.status().is_stalled;
     if !has_failed() {
         return Ok(());
     }

@@ -5,6 +5,7 @@ mod inspect;
 
 use crate::options::switches;
 use simurgh_kernel::time;
+use simurgh_log::StreamEvent;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
@@ -31,7 +32,7 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     }
     let name = args.at(1).to_ascii_uppercase();
     let replaces_data = name == b"RELOAD" && args.len() > 2 || name == b"POPULATE";
-    if replaces_data && client.node.store.commitment.is_in_group() {
+    if replaces_data && client.node.store.log.status().is_in_group {
         return Err(CommandError::Text("ERR this would change the data of one node behind the back of its group"));
     }
     match (name.as_slice(), args.len()) {
@@ -67,13 +68,13 @@ fn act(client: &mut Client, name: &[u8], args: &Args<'_>, shards: &mut dyn Shard
         (b"LOG", 3) => tracing::warn!("DEBUG LOG: {}", String::from_utf8_lossy(args.at(2))),
         (b"POPULATE", 3..=5) => inspect::populate(client, args, shards)?,
         (b"AUDIT", 2) => audit(client, shards)?,
-        (b"CHANGE-REPL-ID", 2) if node.store.commitment.is_in_group() => {
+        (b"CHANGE-REPL-ID", 2) if node.store.log.status().is_in_group => {
             return Err(CommandError::Text("ERR the replication id of a group names its epoch, so it cannot change"));
         }
-        (b"CHANGE-REPL-ID", 2) => node.store.stream.forget_history(),
+        (b"CHANGE-REPL-ID", 2) => node.store.log.tell_stream(StreamEvent::HistoryForgotten),
         (b"REPLICATE", 3..) => {
             let words: Vec<_> = args.from(2).collect();
-            node.store.stream.append_transient(&node.store.log, Some(client.session.database), &words);
+            node.store.log.append_transient(Some(client.session.database), &words);
         }
         (b"STOP-SUPERVISOR", 2) => node.store.supervisor.stop(),
         (b"PANIC-TASK", 3) => panic_task(client, args.at(2))?,

@@ -116,10 +116,10 @@ pub fn finish_upgrade(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn S
 /// GROUP CREATE. All shards are held, so no other client changes the role or the configuration meanwhile.
 pub fn create(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, order) = (client.node.clone(), founding(client, own_users(&client.live().settings.users))?);
-    if node.store.commitment.is_in_group() {
+    if node.store.log.status().is_in_group {
         return Err(CommandError::Text("ERR this server is in a group already, or waits for one. See GROUP STATUS"));
     }
-    if node.store.pause.is_fenced() || node.store.stream.is_mirrored() {
+    if node.store.pause.is_fenced() || node.store.log.stream().is_mirrored {
         return Err(CommandError::Text("ERR a FAILOVER, an upgrade or a stop is under way. Try again afterwards"));
     }
     check_may_wait(client)?;

@@ -140,7 +140,7 @@ async fn take_census(connection: &mut dyn Attendant, detail: CensusDetail) -> Op
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
     let is_shown = |section: &Section| match section.name {
-        "Group" => node.store.commitment.is_in_group(),
+        "Group" => node.store.log.status().is_in_group,
         "Engine" => node.store.engine.is_some(),
         "Search" => {
             !node.store.indexes.index_set().members.is_empty() || (1..args.len()).any(|at| args.is(at, "SEARCH"))

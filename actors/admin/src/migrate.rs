@@ -4,6 +4,7 @@
 //! confirmed keys are deleted, and the change stream gets a DEL for them.
 
 use simurgh_kernel::fiber;
+use simurgh_log::Promise;
 use simurgh_node::client::Client;
 use simurgh_node::execution::execute::suspension::note_wait;
 use simurgh_protocol::command::{migrate_keys, migrate_options};
@@ -16,7 +17,6 @@ use simurgh_replication::Migration;
 use simurgh_storage::rdb::dump::dump;
 use simurgh_storage::{Class, Context, Shards};
 use simurgh_store::stream::idle_sockets::MigrationTarget;
-use simurgh_store::stream::log::Promise;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;

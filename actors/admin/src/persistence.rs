@@ -29,7 +29,7 @@ pub(super) fn begin(
     client.commit_so_far(shards);
     let ended = client.node.store.begin_snapshot(&mut client.node.store.shards.of_command(shards), job);
     // If this cut starts the append-only file, the rest of the hold belongs in it.
-    client.effects.recording |= client.node.store.records_changes();
+    client.effects.recording |= client.node.store.log.records_changes();
     ended
 }
 

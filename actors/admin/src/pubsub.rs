@@ -5,6 +5,7 @@
 
 use crate::options::at_most;
 use simurgh_cluster::group::relay;
+use simurgh_log::Promise;
 use simurgh_node::client::Client;
 use simurgh_node::execution::count::slot_load::note_shard_messages;
 use simurgh_node::observers::Observers;
@@ -17,7 +18,6 @@ use simurgh_protocol::glob::Glob;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::control::relay::OutgoingMessage;
-use simurgh_store::stream::log::Promise;
 
 /// The first words of the confirmations for subscribing and unsubscribing.
 fn words(kind: SubscriptionKind) -> (&'static str, &'static str) {

@@ -13,7 +13,7 @@ use simurgh_store::stream::peers::{ReplicaStage, ReplicationPeers, UpstreamStage
 /// ROLE.
 pub fn role(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (store, reply) = (&client.node.store, &mut client.reply);
-    let (peers, offset) = (store.replication.peers(), store.stream.head().offset as i64);
+    let (peers, offset) = (store.replication.peers(), store.log.head().offset as i64);
     if let Some(upstream) = &peers.upstream {
         reply.array(5);
         reply.bulk(b"slave");
@@ -31,7 +31,7 @@ pub fn role(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
     }
     reply.array(3);
     reply.bulk(b"master");
-    reply.integer(if store.stream.has_backlog() { offset } else { 0 });
+    reply.integer(if store.log.has_backlog() { offset } else { 0 });
     reply.array(peers.online().count());
     for replica in peers.online() {
         reply.array(3);
@@ -47,7 +47,7 @@ pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
     if client.live().config.cluster.is_some() {
         return Err(CommandError::Text("ERR REPLICAOF not allowed in cluster mode."));
     }
-    if client.node.store.commitment.is_in_group() {
+    if client.node.store.log.status().is_in_group {
         return Err(CommandError::Text("ERR REPLICAOF not allowed in a group, which chooses its own primary."));
     }
     if client.node.store.replication.peers().role().is_failing_over() {
@@ -94,7 +94,7 @@ pub fn failover(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -
         client.choose_expiry();
     } else {
         let order = parse_failover(args)?;
-        if node.store.commitment.is_in_group() {
+        if node.store.log.status().is_in_group {
             if order.is_forced || order.deadline_ns.is_some() {
                 return Err(CommandError::Text("ERR FAILOVER in a group takes neither FORCE nor TIMEOUT."));
             }

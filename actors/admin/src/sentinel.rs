@@ -43,7 +43,7 @@ pub fn sentinel(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
 /// fail, and its CLIENT KILL would still close the applications' connections, at every attempt.
 pub(super) fn check_transaction(client: &Client, transaction: &Transaction) -> Result<(), CommandError> {
     let changes_role = |(command, _): (Command, _)| matches!(command.spec().name, "replicaof" | "slaveof");
-    if client.node.store.commitment.is_in_group()
+    if client.node.store.log.status().is_in_group
         && transaction.commands().next().is_some_and(changes_role)
         && client.shared.texts().name.starts_with(b"sentinel-")
     {
@@ -63,7 +63,7 @@ pub(crate) fn begins_switchover(client: &mut Client) -> bool {
     let Some(transaction) = &mut client.session.transaction else { return false };
     let is_sentinel = |name: &[u8]| name.starts_with(b"sentinel-") && name.ends_with(b"-cmd");
     let begins = client.node.store.replication.is_replica()
-        && !client.node.store.commitment.is_in_group()
+        && !client.node.store.log.status().is_in_group
         && !(transaction.is_aborted || transaction.has_waited)
         && transaction.commands().next().is_some_and(|(command, args)| {
             matches!(command.spec().name, "replicaof" | "slaveof") && args.is(1, "NO") && args.is(2, "ONE")

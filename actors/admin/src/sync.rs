@@ -1,6 +1,7 @@
 //! REPLCONF, PSYNC and SYNC: a connection becomes a replica. `actors/replication/src/replica_link.rs` serves it from then on.
 
 use simurgh_cluster::replication::{MemberClaim, SnapshotFilter};
+use simurgh_log::CopyState;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
@@ -9,7 +10,6 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::peers::SyncRequest;
 use std::future::poll_fn;
 
@@ -40,8 +40,8 @@ fn tell_epochs(client: &mut Client) -> Result<(), CommandError> {
     let store = &client.node.store;
     let member = client.session.replica.as_ref().and_then(|replica| replica.profile.member);
     check_group(store, Some(member.ok_or(CommandError::Syntax)?))?;
-    let id = store.stream.head().lineage.id;
-    client.reply.simple(&format!("{id}{}", store.stream.ancestry_of(&id)));
+    let id = store.log.head().lineage.id;
+    client.reply.simple(&format!("{id}{}", store.log.ancestry_of(&id)));
     Ok(())
 }
 
@@ -73,7 +73,7 @@ pub fn psync(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         return Err(CommandError::NotAnInteger);
     };
     if args.len() > 3 && args.is(3, "FAILOVER") {
-        if client.node.store.commitment.is_in_group() {
+        if client.node.store.log.status().is_in_group {
             return Err(CommandError::Text(
                 "ERR PSYNC FAILOVER not allowed in a group, which chooses its own primary.",
             ));
@@ -81,7 +81,7 @@ pub fn psync(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         if !client.node.store.replication.is_replica() {
             return Err(CommandError::Text("ERR PSYNC FAILOVER can't be sent to a master."));
         }
-        if id != Some(client.node.store.stream.head().lineage.id) {
+        if id != Some(client.node.store.log.head().lineage.id) {
             return Err(CommandError::Text("ERR PSYNC FAILOVER replid must match my replid."));
         }
         check_no_failover(client)?;
@@ -100,11 +100,11 @@ fn check_no_failover(client: &Client) -> Result<(), CommandError> {
 
 /// In a group, a member is served by the primary of its epoch, and any other replica by a node whose data is committed.
 fn check_group(store: &Store, member: Option<MemberClaim>) -> Result<(), CommandError> {
-    let commitment = &store.commitment;
+    let log = &store.log;
     let may_serve = match member {
-        Some(claim) => commitment.leads(claim),
+        Some(claim) => log.progress().leads(claim),
         None => {
-            !commitment.is_in_group() || commitment.committed().is_some() || commitment.copy() == CopyState::Current
+            !log.status().is_in_group || log.progress().committed.is_some() || log.status().copy == CopyState::Current
         }
     };
     if may_serve { Ok(()) } else { Err(CommandError::Text("NOMASTERLINK Can't SYNC until the group has a primary")) }

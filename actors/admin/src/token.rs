@@ -2,6 +2,7 @@
 
 use super::durability::deadline;
 use simurgh_kernel::time;
+use simurgh_log::parse_place;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
@@ -10,7 +11,6 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::ancestry::parse_place;
 use std::sync::Arc;
 
 /// The place in the change stream that CLIENT AWAIT waits for.
@@ -28,7 +28,7 @@ pub fn token(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// The client's writes must be committed.
 fn reply_token(client: &mut Client) -> Result<(), CommandError> {
-    let (id, offset) = client.node.store.stream.token(&client.node.store.log);
+    let (id, offset) = client.node.store.log.token();
     client.reply.bulk(format!("{id}:{offset}").as_bytes());
     Ok(())
 }
@@ -45,7 +45,7 @@ pub fn await_token(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shard
 }
 
 fn is_met(wanted: &TokenWait, node: &Node) -> bool {
-    node.store.stream.has_token(&wanted.id, wanted.offset)
+    node.store.log.has_token(&wanted.id, wanted.offset)
 }
 
 /// A primary receives no writes from other servers, so it has nothing to wait for.

@@ -16,6 +16,7 @@ use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, broadcast, oneshot};
 use simurgh_kernel::{core, random, sim_hooks, time};
+use simurgh_log::LogEvent;
 use simurgh_node::Node;
 use simurgh_node::observers::pubsub::Publisher;
 use simurgh_store::control::group::{GroupMessage, LoadedData, OrderOutcome};
@@ -156,15 +157,14 @@ async fn until_loaded(node: Arc<Node>, loaded: oneshot::Receiver<LoadedData>) ->
 
 async fn forward_changes(node: Arc<Node>) {
     loop {
-        node.store.commitment.until_changed().await;
+        node.store.log.wakes_group.notified().await;
         node.group.tell(GroupEvent::DataChanged);
     }
 }
 
 impl GroupActor {
     async fn tick(&mut self) {
-        // The log writer announces nothing when a new base makes its position count again.
-        self.node.store.commitment.note_own_sync(&self.node.store.log, None);
+        self.node.store.log.tell(LogEvent::Ticked);
         self.follow_configuration().await;
         let _ = self.step(GroupEvent::Ticked).await;
         self.dialers.close_unused();
@@ -217,7 +217,7 @@ impl GroupActor {
     fn fence_if_deposed(&self, action: &GroupAction) {
         let store = &self.node.store;
         let ends_reign = matches!(action, GroupAction::Assign(assigned) if !matches!(assigned.duty, Duty::Lead { .. }));
-        if ends_reign && store.commitment.led().is_some() && !store.log.waits_for_quorum() {
+        if ends_reign && store.log.progress().led.is_some() && !store.log.status().waits_for_quorum {
             store.pause.raise_fence(WriteFence::Switchover);
         }
     }

@@ -1,6 +1,7 @@
 //! What a node does because its group has agreed on it, and not because of its own directives.
 
 use simurgh_cluster::group::{GroupView, SavedState};
+use simurgh_log::LogEvent;
 use simurgh_node::Node;
 
 /// Comes before the data is loaded.
@@ -30,6 +31,6 @@ fn follow_durability(node: &Node, waits_for_quorum: bool) {
     if live.config.waits_for_quorum != before.config.waits_for_quorum {
         let durability = if live.config.waits_for_quorum { "quorum" } else { "async" };
         tracing::info!("group-durability auto means {durability} here, as on the other nodes of the cluster");
-        node.store.log.set_group_durability(&live.config);
+        node.store.log.tell(LogEvent::durability_of(&live.config));
     }
 }

@@ -7,12 +7,11 @@ use simurgh_cluster::group::{
 };
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
+use simurgh_log::{AofStage, CopyState, Log, LogProgress, Promise};
 use simurgh_node::Node;
 use simurgh_protocol::config::{Config, MaxMemoryPolicy};
 use simurgh_store::control::group::LoadedData;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::commitment::CopyState;
-use simurgh_store::stream::log::{AofLog, AofStage};
 use simurgh_store::stream::peers::{Replication, UpstreamStage};
 use std::sync::Arc;
 
@@ -71,17 +70,18 @@ impl DataWatch {
             self.follow_syncs(node);
         }
         let (store, config) = (&node.store, &node.configuration.current().config);
-        self.had_keys |= store.commitment.copy() != CopyState::Unknown;
+        self.had_keys |= store.log.status().copy != CopyState::Unknown;
         let is_busy = !store.replication.is_replica()
             && node.cores.get().is_some_and(|cores| self.cores.is_busy(cores, stall_ms(config.group_timeout_ms)));
+        let progress = store.log.progress();
         DataStatus {
             synced: self.synced,
             has_keys: self.had_keys,
             is_cache: !config.append_only,
-            is_idle: self.last_write.is_some_and(|offset| store.commitment.is_idle(&store.log, offset)),
-            is_commit_awaited: store.commitment.is_awaited(&store.log),
+            is_idle: self.last_write.is_some_and(|offset| is_idle(&progress, offset)),
+            is_commit_awaited: progress.is_commit_awaited,
             link: link_of(&node.store.replication),
-            committed: store.commitment.committed(),
+            committed: progress.committed,
             hindrance: self.hindrance(store, config),
             has_long_script: node.scripting.running.longest_ms() > config.group_timeout_ms,
             is_applying: is_busy || store.replication.is_applying(),
@@ -104,7 +104,7 @@ impl DataWatch {
         let lacks_checkpoint = store.engine.as_ref().is_some_and(|engine| engine.refusal(config).is_some());
         let hindrances = [
             (!self.is_loaded || store.is_unloaded(), Hindrance::Loading),
-            (store.log.refuses() || store.fails_to_write_base(), Hindrance::LogFails),
+            (store.log.status().refuses || store.fails_to_write_base(), Hindrance::LogFails),
             (self.disk_waited_ms(&store.log, stall_ms / 4) > FailoverRules::of(config).sync_ms(), Hindrance::LogHangs),
             (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),
             (store.shutdown.departure.is_announced(), Hindrance::Stopping),
@@ -114,11 +114,13 @@ impl DataWatch {
     }
 
     /// With `appendfsync no`, a write may hang although nobody has asked for a sync.
-    fn disk_waited_ms(&mut self, log: &AofLog, gap_ms_max: u64) -> u64 {
-        let (is_on, written) = (log.stage() == AofStage::On, log.safe());
-        let for_sync = self.syncs.waited_ms(log.sync_progress(), is_on && log.synced() < log.wanted(), gap_ms_max);
+    fn disk_waited_ms(&mut self, log: &Log, gap_ms_max: u64) -> u64 {
+        let is_on = log.status().stage == AofStage::On;
+        let written = log.kept(Promise::InForce);
+        let LogProgress { syncs, wanted, .. } = log.progress();
+        let for_sync = self.syncs.waited_ms(syncs, is_on && log.kept(Promise::Synced) < wanted, gap_ms_max);
         // Writes also wait for the syncs of a new increment, which are progress.
-        for_sync.max(self.writes.waited_ms(written + log.sync_progress(), is_on && written < self.appended, gap_ms_max))
+        for_sync.max(self.writes.waited_ms(written + syncs, is_on && written < self.appended, gap_ms_max))
     }
 
     /// The figures are about a second old.
@@ -138,12 +140,12 @@ impl DataWatch {
 
     fn follow_syncs(&mut self, node: &Node) {
         let store = &node.store;
-        let head = store.stream.marked_head_unless_busy();
+        let head = store.log.marked_head_unless_busy();
         self.last_write = head.map(|head| head.last_write);
         self.appended = head.map_or(self.appended, |head| head.file_position);
         let head = head.and_then(|head| Some((head.place()?, head.file_position)));
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let (position, has_file) = (store.log.synced(), store.log.stage().is_as_promised());
+        let (position, has_file) = (store.log.kept(Promise::Synced), store.log.status().stage.is_as_promised());
         let is_synced = |(_, awaited): &(LogPlace, u64)| has_file && *awaited <= position;
         if let Some((place, _)) = head.filter(is_synced).or(self.awaited.filter(is_synced)) {
             if self.synced.map(|known| known.end.epoch) != Some(place.end.epoch) {
@@ -157,6 +159,12 @@ impl DataWatch {
         }
         self.awaited = self.awaited.or(head);
     }
+}
+
+/// On the primary: whether no read waits for a round, and no change up to `last_write` for its commit.
+fn is_idle(progress: &LogProgress, last_write: u64) -> bool {
+    let Some(start) = progress.led else { return true };
+    last_write <= progress.committed.map_or(start.offset, |end| end.offset) && !progress.has_open_round
 }
 
 fn link_of(replication: &Replication) -> Option<LinkReport> {

@@ -13,6 +13,7 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::{random, time};
+use simurgh_log::{LogEvent, StreamEvent};
 use simurgh_node::Node;
 use simurgh_node::listening::{BindError, bind_port};
 use simurgh_protocol::config::ConfigKey;
@@ -107,7 +108,7 @@ impl PreparedGroup {
         let held = node.store.shards.suspend().await;
         role::handle_now(node, &held, RoleEvent::GroupWaits);
         let live = node.configuration.current();
-        node.store.log.set_group_durability(&live.config);
+        node.store.log.tell(LogEvent::durability_of(&live.config));
         if live.config.waits_for_quorum {
             tracing::info!("group-durability quorum: every write is synced, whatever appendfsync says");
         }
@@ -126,8 +127,8 @@ impl PreparedGroup {
         let core = start("group")?;
         let file_core = start("group-file")?;
         node.group.publish(Arc::new(GroupView { service: settings.service.clone(), ..GroupView::empty() }));
-        node.store.commitment.enter_group();
-        node.store.stream.log_verbatim();
+        node.store.log.tell(LogEvent::GroupEntered);
+        node.store.log.tell_stream(StreamEvent::GroupEntered);
         Ok(Self { settings, saved: None, listeners, core, sentinel, file_core, edits: None })
     }
 
@@ -201,7 +202,7 @@ impl LoadingGroup {
     pub async fn note_loaded(self, node: &Node) -> Result<(), GroupError> {
         let survey = {
             let mut held = node.store.shards.suspend().await;
-            node.store.stream.begin_relay();
+            node.store.log.tell_stream(StreamEvent::RelayBegun);
             held.survey()
         };
         if let Some(cluster) = &node.configuration.current().config.cluster
@@ -211,8 +212,8 @@ impl LoadingGroup {
         }
         epoch_file::recall(node).await;
         let has_keys = survey.keys > 0 || node.scripting.libraries().all().next().is_some();
-        let end = node.store.stream.marked_head().and_then(|head| head.place());
-        node.store.commitment.doubt_log_end(end.is_some());
+        let end = node.store.log.stream().marked_head.and_then(|head| head.place());
+        node.store.log.tell(LogEvent::EndDoubted { has_log: end.is_some() });
         let _ = self.0.send(LoadedData { has_keys, end });
         Ok(())
     }
@@ -220,7 +221,7 @@ impl LoadingGroup {
 
 /// Tells the group that this node stops, so that nobody waits for its timeout.
 pub async fn announce_stop(node: &Node) {
-    if node.store.commitment.is_in_group() {
+    if node.store.log.status().is_in_group {
         node.group.tell(GroupEvent::Stopping);
         let patience_ms = HANDOVER_TIMEOUTS * node.configuration.current().config.group_timeout_ms;
         node.store.shutdown.departure.until_leave_is_taken(Duration::from_millis(patience_ms)).await;

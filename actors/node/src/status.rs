@@ -1,7 +1,7 @@
 //! A node's role and its place in the stream, for the simulator's judges. They read it between any two steps of the node.
 
 use crate::node::Node;
-use simurgh_store::stream::log::AofStage;
+use simurgh_log::AofStage;
 use simurgh_store::stream::peers::UpstreamStage;
 
 /// A node's state of replication.
@@ -33,7 +33,7 @@ impl Node {
     /// The state of replication. The offset matches the data while the caller holds all shards.
     pub fn status(&self) -> NodeStatus {
         let store = &self.store;
-        let (head, has_backlog) = (store.stream.head(), store.stream.backlog_offsets().is_some());
+        let (head, has_backlog) = (store.log.head(), store.log.stream().backlog_offsets.is_some());
         let peers = store.replication.peers();
         NodeStatus {
             id: head.lineage.id.to_string(),
@@ -48,7 +48,7 @@ impl Node {
             is_failing_over: peers.role().is_failing_over(),
             is_loading: store.shows_as_loading(),
             is_stopping: store.shutdown.is_asked(),
-            has_aof: store.log.stage() == AofStage::On,
+            has_aof: store.log.status().stage == AofStage::On,
         }
     }
 }

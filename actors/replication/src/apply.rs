@@ -11,6 +11,7 @@ use super::undo::Undoing;
 use crate::role::change::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
 use simurgh_kernel::sim_hooks::report_fact;
+use simurgh_log::{AofStage, LogEvent, Promise, StreamEvent, StreamHead};
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
 use simurgh_node::execution::hold::prefetch::PREFETCHED_TOGETHER;
@@ -25,8 +26,6 @@ use simurgh_store::facts::DiskFact;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::news::Topic;
 use simurgh_store::shard::AllShards;
-use simurgh_store::stream::StreamHead;
-use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::role_messages::RoleMessage;
 use simurgh_store::verdict::{Accepted, DefaultsFamily, LossKind, Verdict};
 use std::collections::VecDeque;
@@ -66,8 +65,8 @@ fn not_exact() -> LinkError {
 fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut AllShards<'_>) {
     let store = &node.store;
     sometimes!(BatchAbandoned);
-    store.commitment.lose_copy();
-    store.commitment.require_full_sync();
+    store.log.tell(LogEvent::CopyLost);
+    store.log.tell(LogEvent::FullSyncNeeded);
     close_clients(node);
     session.discard_batch(held);
     store.replication.tell(RoleMessage::BatchAbandoned);
@@ -80,7 +79,7 @@ fn second_in(command: &PrimaryCommand<'_>) -> Option<i64> {
 
 impl StreamApplier {
     pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
-        let database = node.store.stream.head().database as usize;
+        let database = node.store.log.head().database as usize;
         planted!(ForgottenDatabase, let database = 0);
         if database >= node.store.layout.databases {
             return Err(too_few_databases());
@@ -104,7 +103,7 @@ impl StreamApplier {
     /// Applies the commands, and returns how many of their bytes it has applied. Returns 0 during CLIENT PAUSE or while the disk
     /// takes no more. With a storage engine or in a group, it may apply only the first commands.
     pub async fn apply(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Result<usize, LinkError> {
-        if self.node.store.commitment.is_in_group() {
+        if self.node.store.log.status().is_in_group {
             return self.apply_or_undo(commands, lookups, None).await;
         }
         for family in &DefaultsFamily::ALL {
@@ -189,14 +188,14 @@ impl StreamApplier {
             session.prefetch(&hashes[..group.len()], &mut held);
             let mut rest = &group[..];
             while let Some(first) = rest.first() {
-                if let Some(second) = second_in(first).filter(|_| node.store.commitment.is_in_group()) {
+                if let Some(second) = second_in(first).filter(|_| node.store.log.status().is_in_group) {
                     // A batch has one timestamp.
                     let before = first.raw.as_ptr().addr() - applied.as_ptr().addr();
                     if before > 0 {
                         applied = &applied[..before];
                         break 'batch;
                     }
-                    node.store.stream.note_time(second);
+                    node.store.log.tell_stream(StreamEvent::TimeHeard(second));
                 }
                 let is_question = first.args.is(0, "REPLCONF");
                 self.is_asked |= is_question;
@@ -204,14 +203,14 @@ impl StreamApplier {
                 let (count, succeeded) = if is_question { (1, true) } else { session.run(&mut held, run) };
                 if !succeeded {
                     let is_select = rest[count - 1].args.is(0, "SELECT");
-                    if node.store.commitment.is_in_group() {
+                    if node.store.log.status().is_in_group {
                         abandon_batch(node, session, &mut held);
                         return Err(if is_select { too_few_databases() } else { not_exact() });
                     }
-                    node.store.stream.note_dropped_writes(1);
+                    node.store.log.tell_stream(StreamEvent::WritesDropped(1));
                     // The next commands would change the wrong database.
                     if is_select {
-                        node.store.stream.forget_history();
+                        node.store.log.tell_stream(StreamEvent::HistoryForgotten);
                         session.end_batch(&mut held, &[]);
                         return Err(too_few_databases());
                     }
@@ -256,8 +255,9 @@ impl StreamApplier {
         }
         self.is_withheld = withholds;
         let store = self.node.store.clone();
-        let head = store.stream.head();
-        store.log.until_kept(self.session.core(), head.file_position).await;
+        let head = store.log.head();
+        let promise = Promise::of(store.log.status().mode, None);
+        store.log.until_kept(self.session.core(), promise, head.file_position).await;
         if std::mem::take(&mut self.is_asked) {
             self.asked_offset = head.offset;
         }
@@ -272,7 +272,7 @@ impl StreamApplier {
     fn note_syncs(&mut self) -> bool {
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
         let (log, before) = (&self.node.store.log, self.synced);
-        let (position, stage) = (log.synced(), log.stage());
+        let (position, stage) = (log.kept(Promise::Synced), log.status().stage);
         while let Some(head) =
             self.unsynced.pop_front_if(|head| stage == AofStage::On && head.file_position <= position)
         {

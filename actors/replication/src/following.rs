@@ -10,6 +10,7 @@ use crate::role::duty::doubt_open_writes;
 use simurgh_cluster::replication::PeerError;
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
+use simurgh_log::LogEvent;
 use simurgh_store::persistence::loading::RecoveryError;
 use simurgh_store::stream::peers::seconds_since;
 use simurgh_store::verdict::Verdict;
@@ -35,7 +36,7 @@ async fn follow(order: &LinkOrder) {
     let mut undo_attempts = UndoAttempts::default();
     ForeignPrimary { node, epoch }.inherit_repair();
     while !node.store.shutdown.is_asked() {
-        let offset = node.store.stream.head().offset;
+        let offset = node.store.log.head().offset;
         let Err(error) = attempt(order, &mut may_reload, &mut undo_attempts).await else { continue };
         // Each new attempt would cost the primary another snapshot.
         let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
@@ -70,7 +71,7 @@ async fn follow(order: &LinkOrder) {
             )
         {
             RETRY.1
-        } else if node.store.stream.head().offset == offset {
+        } else if node.store.log.head().offset == offset {
             (pause * 2).min(pause_max)
         } else {
             RETRY.0
@@ -92,7 +93,7 @@ async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut U
         Detour::Undo => {}
         Detour::Load => load_member(&order.node, order.epoch).await.inspect_err(|error| {
             if matches!(error, LinkError::Load(_)) {
-                order.node.store.commitment.require_full_sync();
+                order.node.store.log.tell(LogEvent::FullSyncNeeded);
             }
         })?,
     }

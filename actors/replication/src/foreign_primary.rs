@@ -79,7 +79,7 @@ impl ForeignPrimary<'_> {
     pub fn inherit_repair(self) {
         let live = self.node.configuration.current();
         let must_be_whole = live.config.replication.is_read_only && Accepted::by(&live.settings) == Accepted::Nothing;
-        if must_be_whole && self.node.store.stream.dropped_writes() > 0 {
+        if must_be_whole && self.node.store.log.stream().dropped_writes > 0 {
             self.with_upstream(|upstream| upstream.needs_repair = true);
         }
     }
@@ -106,7 +106,7 @@ impl ForeignPrimary<'_> {
             return Ok(());
         }
         let store = &self.node.store;
-        let mut is_indexed = store.stream.head().database == 0;
+        let mut is_indexed = store.log.head().database == 0;
         let flushes_another = commands.iter().any(|(args, _)| {
             is_indexed = if args.is(0, "SELECT") { args.get(1) == Some(b"0") } else { is_indexed };
             args.is(0, "FLUSHDB") && !is_indexed

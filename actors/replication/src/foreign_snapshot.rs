@@ -91,7 +91,7 @@ impl ReplicaLink<'_> {
         let (sender, mut pieces) = mpsc::channel(1);
         let snapshot = {
             let mut held = self.hold_when(may_cut).await?;
-            let head = store.stream.head();
+            let head = store.log.head();
             let target = SnapshotTarget::Links(vec![sender]);
             let transfer = SyncTransfer { slots: None, target, head, dialect: RdbDialect::Default };
             let (plan, ended) = store.begin_transfer(&mut held, transfer).ok_or(SnapshotError::Cancelled)?;

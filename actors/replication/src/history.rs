@@ -5,10 +5,9 @@
 
 use super::LinkError;
 use simurgh_cluster::group::GroupId;
+use simurgh_log::{Ancestry, LogEvent, StreamEvent, StreamHead};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::StreamHead;
-use simurgh_store::stream::ancestry::Ancestry;
 
 /// Fails if a link of `epoch` may no longer change anything. The answer lasts for as long as the shards stay suspended.
 pub(super) fn check_epoch(store: &Store, epoch: u64) -> Result<(), LinkError> {
@@ -23,7 +22,12 @@ async fn change<R>(store: &Store, epoch: u64, step: impl FnOnce() -> R) -> Resul
 ///
 /// REPLICAOF cannot do this itself, because the writes of its own transaction still belong in the stream.
 pub(super) async fn begin_relay(store: &Store, epoch: u64) -> Result<Option<StreamHead>, LinkError> {
-    change(store, epoch, || store.stream.begin_relay().filter(|_| !store.commitment.needs_full_sync())).await
+    let log = &store.log;
+    let step = || {
+        log.tell_stream(StreamEvent::RelayBegun);
+        (log.has_backlog() && !log.status().needs_full_sync).then(|| log.head())
+    };
+    change(store, epoch, step).await
 }
 
 /// The primary continues the stream under `id`.
@@ -34,8 +38,8 @@ pub(super) async fn continue_as(
     ancestry: &Ancestry,
 ) -> Result<(), LinkError> {
     let step = || {
-        store.stream.continue_as(id);
-        store.stream.learn_ancestry(ancestry);
+        store.log.tell_stream(StreamEvent::ContinuedAs(id));
+        store.log.tell_stream(StreamEvent::AncestryLearned(ancestry));
     };
     change(store, epoch, step).await
 }
@@ -49,13 +53,13 @@ pub(super) async fn continue_in_group(
     ancestry: &Ancestry,
 ) -> Result<(), LinkError> {
     let step = || {
-        store.stream.expect_epochs(&store.log, group, ancestry.ids().chain([id]));
-        store.commitment.confirm_log_end();
+        store.log.tell_stream(StreamEvent::EpochsExpected { group, ids: ancestry.ids().chain([id]).collect() });
+        store.log.tell(LogEvent::EndConfirmed);
     };
     change(store, epoch, step).await
 }
 
 /// Gives the stream an id that no primary knows, so that the next link makes a full sync.
 pub(super) async fn forget(store: &Store, epoch: u64) -> Result<(), LinkError> {
-    change(store, epoch, || store.stream.forget_history()).await
+    change(store, epoch, || store.log.tell_stream(StreamEvent::HistoryForgotten)).await
 }

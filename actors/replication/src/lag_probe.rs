@@ -59,7 +59,7 @@ async fn probe(node: &Node, epoch: u64, primary: &HostPort) -> Result<(), LinkEr
         let sample = ask_offset(node, &mut socket).await?;
         samples.truncate(if samples.back().is_some_and(|last| last.id == sample.id) { SAMPLES_MAX } else { 0 });
         samples.push_back(sample);
-        let head = node.store.stream.head();
+        let head = node.store.log.head();
         while let Some(reached) = samples.pop_front_if(|sample| head.has_reached(&sample.id, sample.offset)) {
             node.store.replication.note_current(epoch, Some(reached.at_ms));
         }

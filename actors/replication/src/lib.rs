@@ -11,7 +11,6 @@
 //! | `command_probe`, `needed_commands` | which commands a replica of Redis or Valkey has, and which it needs |
 //! | `foreign_replica` | the end of a link before a write that Redis or Valkey would drop |
 //! | `foreign_snapshot` | the refusal of a full sync that Redis or Valkey cannot load |
-//! | `file_backlog` | older bytes of the stream, from the append-only file |
 //! | `following` | the task that connects a replica to its primary, again and again |
 //! | `primary_link` | one such connection |
 //! | `history` | how it changes the id of the stream, between two requests |
@@ -34,7 +33,6 @@
 mod apply;
 mod command_probe;
 mod engine_batch;
-mod file_backlog;
 mod following;
 mod foreign_primary;
 mod foreign_replica;
@@ -67,9 +65,9 @@ pub use switchover::switch_over;
 pub use undo::dump_for_undo;
 
 use simurgh_cluster::replication::PeerError;
+use simurgh_log::{ReadError, SubscriptionEnd};
 use simurgh_store::persistence::loading::RecoveryError;
 use simurgh_store::persistence::snapshotter::SnapshotError;
-use simurgh_store::stream::SubscriptionEnd;
 
 /// The core of the role's actor, and of its children such as the link to a primary.
 const CORE: usize = 0;
@@ -97,4 +95,14 @@ enum LinkError {
     Snapshot(#[from] SnapshotError),
     #[error(transparent)]
     Load(#[from] RecoveryError),
+}
+
+impl From<ReadError> for LinkError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::OutOfReach => Self::Refused(error.to_string()),
+            ReadError::Io(error) => Self::Io(error),
+            ReadError::Ended(end) => Self::Subscription(end),
+        }
+    }
 }

@@ -1,7 +1,7 @@
-//! Tells the [throttle](simurgh_store::stream::throttle) how far the link to a replica has come, for as long as that replica is alive.
+//! Tells the [throttle](simurgh_log::WriteThrottle) how far the link to a replica has come, for as long as that replica is alive.
 
 use simurgh_kernel::time;
-use simurgh_store::stream::ChangeStream;
+use simurgh_log::{Log, StreamEvent};
 use simurgh_store::stream::peers::seconds_since;
 
 /// Writers no longer wait for a replica that has neither taken nor applied anything for this long. It reports once a second.
@@ -9,7 +9,7 @@ const STALL_SECONDS: u64 = 2;
 
 /// A link's part in `repl-throttle-bytes`.
 pub(super) struct LinkPace<'a> {
-    stream: &'a ChangeStream,
+    log: &'a Log,
     client: u64,
     /// The offset that the throttle knows.
     told: Option<u64>,
@@ -18,14 +18,14 @@ pub(super) struct LinkPace<'a> {
 }
 
 impl<'a> LinkPace<'a> {
-    pub fn new(stream: &'a ChangeStream, client: u64) -> Self {
-        Self { stream, client, told: None, applied_ns: 0 }
+    pub fn new(log: &'a Log, client: u64) -> Self {
+        Self { log, client, told: None, applied_ns: 0 }
     }
 
     /// The link has taken the stream up to `offset`. With `None`, writers are not to wait for it.
     pub fn tell(&mut self, offset: Option<u64>) {
         if std::mem::replace(&mut self.told, offset) != offset {
-            self.stream.pace_for(self.client, offset);
+            self.log.tell_stream(StreamEvent::Taken { client: self.client, offset });
         }
     }
 

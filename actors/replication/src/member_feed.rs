@@ -10,9 +10,8 @@ use super::replica_link::ReplicaLink;
 use simurgh_cluster::group::{LinkFrame, LinkTerms};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::{core, time};
+use simurgh_log::{LogEvent, Pacer, StreamHead, Wish};
 use simurgh_store::news::Topic;
-use simurgh_store::stream::StreamHead;
-use simurgh_store::stream::log::Pacer;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -55,15 +54,12 @@ impl ReplicaLink<'_> {
     /// Sends bytes of the stream, in a frame if this is a member's link.
     pub(super) async fn write_stream(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
         let Some(claim) = self.profile.member else { return self.write(bytes).await };
-        let commitment = &self.node.store.commitment;
-        let committed = commitment.committed().filter(|end| end.epoch == claim.epoch);
-        let tells_time = self.node.store.stream.verbatim_from().is_some();
+        let log = &self.node.store.log;
+        let committed = log.progress().committed.filter(|end| end.epoch == claim.epoch);
+        let tells_time = self.node.store.log.stream().verbatim_from.is_some();
         let terms = LinkTerms { is_unhurried: self.feed.is_unhurried, tells_time };
-        self.feed.sent = LinkFrame {
-            committed_offset: committed.map_or(0, |end| end.offset),
-            round: commitment.begin_round(),
-            terms,
-        };
+        self.feed.sent =
+            LinkFrame { committed_offset: committed.map_or(0, |end| end.offset), round: log.begin_round(), terms };
         let mut frame = std::mem::take(&mut self.feed.frame);
         frame.clear();
         self.feed.sent.encode(bytes, &mut frame);
@@ -77,10 +73,10 @@ impl ReplicaLink<'_> {
         let store = &self.node.store;
         let core = self.client.core();
         self.feed.answered_round = round;
-        store.commitment.note_ack(&store.log, core, claim, offset, round);
+        store.log.tell(LogEvent::Acked { member: claim, offset, round, core });
         // The member serves reads once what it has at first is committed. An earlier wish could drop this very member.
         if let Some(first) = self.feed.first_offset.take_if(|first| *first <= offset) {
-            store.commitment.want_offset_committed(&store.log, core, first);
+            store.log.want(core, Wish::OffsetCommitted(first));
         }
         store.news.announce(Topic::Log);
     }
@@ -88,20 +84,24 @@ impl ReplicaLink<'_> {
     pub(super) async fn feed_member(&mut self, claim: MemberClaim) -> Result<(), LinkError> {
         let (node, core, mut bytes) = (self.node, self.client.core(), Vec::new());
         let heartbeat = Duration::from_millis(node.configuration.current().config.group_timeout_ms) / HEARTBEATS;
-        let mut head = node.store.stream.marked_head();
+        let mut head = node.store.log.stream().marked_head;
         let (mut sent, mut hurried_offset, mut patience, mut pacer) = (head, 0, heartbeat, Pacer::default());
         self.feed.first_offset = head.map(|head| head.offset);
-        node.store.log.sync_soon(core, head.map_or(0, |head| head.file_position));
+        node.store.log.want(core, Wish::MarkSynced(head.map_or(0, |head| head.file_position)));
         loop {
             if let Some(head) = head {
-                node.store.commitment.note_sent(claim.epoch, head.offset, head.file_position);
+                node.store.log.tell(LogEvent::Sent {
+                    epoch: claim.epoch,
+                    offset: head.offset,
+                    position: head.file_position,
+                });
                 sent = Some(head);
             }
             self.write_stream(&bytes).await?;
             if let Some(head) = sent.filter(|sent| !self.feed.is_unhurried && sent.offset > hurried_offset) {
                 (hurried_offset, patience) = (head.offset, NOTICE_DELAY);
-                node.store.log.sync_soon(core, head.file_position);
-                if bytes.len() < FULL_FRAME_BYTES && node.store.log.is_paced() {
+                node.store.log.want(core, Wish::MarkSynced(head.file_position));
+                if bytes.len() < FULL_FRAME_BYTES && node.store.log.status().is_paced() {
                     self.wait(pacer.after(&node.store.log, core, head.file_position)).await?;
                 }
             }
@@ -122,20 +122,20 @@ impl ReplicaLink<'_> {
     /// time, and the next serves all reads that came meanwhile.
     fn poll_due(&mut self, cx: &mut Context<'_>, bytes: &mut Vec<u8>) -> Poll<Result<Option<StreamHead>, LinkError>> {
         let store = &self.node.store;
-        let subscription = self.subscription.as_ref().expect("a sync has subscribed");
-        let (round, is_asynchronous) = (self.feed.sent.round, !store.log.waits_for_quorum());
-        let is_round_due = store.commitment.is_asked_beyond(round, cx.waker()) && self.feed.answered_round >= round;
+        let reader = self.reader.as_ref().expect("a sync has its reader");
+        let (round, is_asynchronous) = (self.feed.sent.round, !store.log.status().waits_for_quorum);
         // This is read before the stream, so the frame has all that is wanted.
-        let wanted = store.log.wanted();
-        let head = match subscription.poll_read_marked(cx.waker(), bytes)? {
-            Poll::Ready(head) => Some(head),
+        let asked = store.log.poll_asked(cx.waker());
+        let is_round_due = asked.round > round && self.feed.answered_round >= round;
+        let head = match reader.poll_read(cx.waker(), bytes)? {
+            Poll::Ready(end) => Some(end.marked_head),
             Poll::Pending => None,
         };
         // A long write takes several frames, and only the last of them reaches its position.
-        let is_reached = |head: &StreamHead| subscription.offset().is_ok_and(|offset| offset >= head.offset);
+        let is_reached = |head: &StreamHead| reader.offset().is_ok_and(|offset| offset >= head.offset);
         let sent_before = self.feed.sent_position;
         let position_of = |head: StreamHead| if is_reached(&head) { head.file_position } else { sent_before };
-        let is_sync_due = is_asynchronous && self.feed.take_due_sync(wanted, head.map(position_of));
+        let is_sync_due = is_asynchronous && self.feed.take_due_sync(asked.position, head.map(position_of));
         self.feed.is_unhurried = is_asynchronous && !is_sync_due;
         if head.is_some() || is_round_due || is_sync_due { Poll::Ready(Ok(head)) } else { Poll::Pending }
     }

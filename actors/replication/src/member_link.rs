@@ -12,12 +12,11 @@ use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::{sim_hooks, time};
+use simurgh_log::{LogEvent, Promise, StreamEvent, StreamHead, Wish};
 use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::StreamHead;
-use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -92,14 +91,14 @@ impl PrimaryLink<'_> {
         let mut knows_terms = false;
         loop {
             if reader.has_begun && !std::mem::replace(&mut knows_terms, true) {
-                store.stream.expect_times(reader.newest.terms.tells_time);
+                store.log.tell_stream(StreamEvent::TimesExpected(reader.newest.terms.tells_time));
             }
             let applied = self.apply_as_member(&mut splitter, &mut applier).await?;
-            let head = store.stream.marked_head().ok_or_else(|| self.give_up_copy())?;
+            let head = store.log.stream().marked_head.ok_or_else(|| self.give_up_copy())?;
             // A round is answered only by a node that has promised no later epoch since it received the round.
             check_epoch(&self.node.store, self.epoch)?;
             if reader.take_wish_for_sync(applied == Applied::All) | applier.take_question() {
-                store.log.sync_soon(CORE, head.file_position);
+                store.log.want(CORE, Wish::MarkSynced(head.file_position));
             }
             let has_file = self.note_head(&mut progress, &head);
             self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
@@ -124,13 +123,13 @@ impl PrimaryLink<'_> {
                 if std::mem::replace(&mut progress.wakes_at, position) != position {
                     store.log.wake_when_kept(CORE, Promise::Synced, position, cx.waker());
                 }
-                if store.log.synced() >= position { Poll::Ready(()) } else { Poll::Pending }
+                if store.log.kept(Promise::Synced) >= position { Poll::Ready(()) } else { Poll::Pending }
             });
             let has_more_to_tell = async {
                 if has_file {
                     synced.await;
                 } else {
-                    store.news.until(Topic::State, || store.log.stage().is_as_promised()).await;
+                    store.news.until(Topic::State, || store.log.status().stage.is_as_promised()).await;
                 }
             };
             unless(has_more_to_tell, self.receive(TICK)).await.transpose()?;
@@ -155,7 +154,7 @@ impl PrimaryLink<'_> {
     }
 
     fn give_up_copy(&self) -> LinkError {
-        self.node.store.stream.forget_history();
+        self.node.store.log.tell_stream(StreamEvent::HistoryForgotten);
         LinkError::Refused("this node could not load all of the primary's data, so its copy does not count".to_owned())
     }
 
@@ -164,14 +163,14 @@ impl PrimaryLink<'_> {
         let log = &self.node.store.log;
         if head.offset - progress.indexed_offset >= INDEX_BYTES {
             progress.indexed_offset = head.offset;
-            self.node.store.files.index_end(&self.node.store.log, &self.node.store.stream);
+            self.node.store.files.index_end(&self.node.store.log);
         }
         progress.unsynced.push(head.offset, head.file_position);
         progress.uncommitted.push(head.offset, head.file_position);
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let synced = log.synced();
+        let synced = log.kept(Promise::Synced);
         planted!(AckReceived, let synced = head.file_position);
-        let has_file = log.stage().is_as_promised();
+        let has_file = log.status().stage.is_as_promised();
         let may_acknowledge = has_file;
         planted!(AckBeforeBase, let may_acknowledge = true);
         if may_acknowledge {
@@ -184,7 +183,8 @@ impl PrimaryLink<'_> {
         let earlier = progress.awaited.filter(|(position, _)| *position > synced);
         progress.awaited = earlier.or(progress.unsynced.position_after(synced).map(|it| (it, time::monotonic_ns())));
         // The time until a sync is asked for is no stall.
-        if let Some((_, since_ns)) = progress.awaited.as_mut().filter(|(position, _)| *position > log.wanted()) {
+        if let Some((_, since_ns)) = progress.awaited.as_mut().filter(|(position, _)| *position > log.progress().wanted)
+        {
             *since_ns = time::monotonic_ns();
         }
         has_file
@@ -196,13 +196,13 @@ impl PrimaryLink<'_> {
         planted!(MemberShowsUncommitted, let offset = u64::MAX);
         let position = progress.uncommitted.position_within(offset).filter(|_| offset > 0);
         progress.uncommitted.forget_before(offset);
-        if position.is_some_and(|position| store.log.note_commit(position, 0)) {
+        if let Some(position) = position.filter(|position| *position > store.log.kept(Promise::Quorum)) {
+            store.log.tell(LogEvent::CommitHeard { position, core: CORE });
             let epoch = self.member.map_or(0, |claim| claim.epoch);
             sim_hooks::report_fact(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(applied) }));
-            store.log.wake_waiting(Some(CORE));
         }
         if offset > 0 && progress.readable_from.is_some_and(|from| from <= offset) {
-            store.commitment.trust_copy();
+            store.log.tell(LogEvent::CopyTrusted);
         }
     }
 
@@ -217,7 +217,7 @@ impl PrimaryLink<'_> {
             upstream.in_step_ns = progress.awaited.map_or_else(time::monotonic_ns, |(_, since_ns)| since_ns);
             if progress.has_caught_up && upstream.stage != UpstreamStage::Connected {
                 upstream.stage = UpstreamStage::Connected;
-                store.commitment.note_link_up();
+                store.log.wakes_group.notify_one();
             } else if matches!(upstream.stage, UpstreamStage::Sync { .. }) {
                 // A full sync has a longer time-out, which must not outlast it.
                 upstream.stage = UpstreamStage::Handshake;

@@ -8,13 +8,13 @@ use super::outgoing::{PeerExchange, connect_to};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::time;
+use simurgh_log::{Promise, Wish};
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::secret::Secret;
 use simurgh_store::news::Topic;
 use simurgh_store::stream::idle_sockets::MigrationTarget;
-use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,8 +55,8 @@ impl Migration {
     async fn transfer(&self, node: &Node, core: usize, confirmed: &mut Vec<usize>) -> Result<(), MigrationError> {
         let store = &node.store;
         if let Some(position) = self.quorum_position {
-            store.commitment.want_committed(&store.log, core, position);
-            let committed = store.log.until_promised(core, Some(Promise::Quorum), position);
+            store.log.want(core, Wish::Committed(position));
+            let committed = store.log.until_kept(core, Some(Promise::Quorum), position);
             time::timeout(self.timeout, committed).await.map_err(|_| MigrationError::Uncommitted)?;
         }
         let mut socket = self.open(node).await?;

@@ -34,7 +34,7 @@ pub(super) fn new_name_of<'a>(node: &'a Node, original: &str) -> Option<&'a [u8]
 pub async fn connect_to(node: &Node, peer: &HostPort, tls: ConfigKey) -> std::io::Result<NetStream> {
     let source = node.configuration.current().settings.text(ConfigKey::BindSourceAddr);
     let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
-    let book = node.store.commitment.is_in_group().then_some(&node.addresses);
+    let book = node.store.log.status().is_in_group.then_some(&node.addresses);
     simurgh_protocol::planted!(NamesForgotten, let book = None);
     let socket = connect_by(book, &peer.host, peer.port, source.as_deref()).await?;
     let _ = socket.set_nodelay(true);
@@ -87,13 +87,13 @@ pub(super) fn timeout_of(node: &Node) -> Duration {
 /// `masterauth`. The nodes of a group mostly have one password, so there `requirepass` stands in for it.
 pub fn password_of(node: &Node) -> Option<Secret> {
     let live = node.configuration.current();
-    let own = || live.settings.secret(ConfigKey::RequirePass).filter(|_| node.store.commitment.is_in_group());
+    let own = || live.settings.secret(ConfigKey::RequirePass).filter(|_| node.store.log.status().is_in_group);
     live.settings.secret(ConfigKey::MasterAuth).or_else(own)
 }
 
 /// `masteruser`. A member names even the default user, who takes any password that way once it has `nopass`.
 pub(super) fn user_of(node: &Node) -> Option<Vec<u8>> {
-    let default = || node.store.commitment.is_in_group().then(|| DEFAULT_USER.to_vec());
+    let default = || node.store.log.status().is_in_group.then(|| DEFAULT_USER.to_vec());
     node.configuration.current().config.replication.user.clone().or_else(default)
 }
 

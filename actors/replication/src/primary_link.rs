@@ -17,6 +17,7 @@ use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::{core, time};
+use simurgh_log::{Ancestry, AofStage, Fork, LogEvent, Promise, StreamEvent, StreamHead, fresh_id};
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
 use simurgh_node::registry::shared::ClientShared;
@@ -25,13 +26,9 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::ancestry::Ancestry;
-use simurgh_store::stream::fork::Fork;
-use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
 use simurgh_store::stream::provenance::Provenance;
 use simurgh_store::stream::role_messages::RoleMessage;
-use simurgh_store::stream::{StreamHead, fresh_id};
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -164,7 +161,7 @@ impl<'a> PrimaryLink<'a> {
                 match link.follow_as_member(applier()?).await? {}
             }
             link.synchronize(step, primary).await?;
-            link.note_provenance(Provenance::Stream(node.store.stream.head().lineage.id));
+            link.note_provenance(Provenance::Stream(node.store.log.head().lineage.id));
             match link.follow_stream(applier()?).await? {}
         };
         unless(killed, followed).await.unwrap_or(Err(LinkError::Killed))
@@ -331,9 +328,10 @@ impl<'a> PrimaryLink<'a> {
                 }
                 let is_saved = || awaits_save && !store.has_save_ahead();
                 let has_base = || awaits_base && !store.awaits_base();
-                let is_synced = |position| store.log.synced() >= position && store.log.stage() == AofStage::On;
+                let is_synced =
+                    |position| store.log.kept(Promise::Synced) >= position && store.log.status().stage == AofStage::On;
                 let has_sync_ended =
-                    || awaited_sync.is_some_and(|at| is_synced(at) || store.log.stage() == AofStage::Off);
+                    || awaited_sync.is_some_and(|at| is_synced(at) || store.log.status().stage == AofStage::Off);
                 store.news.until(Topic::Log, || is_saved() || has_base() || has_sync_ended()).await;
             };
             match applied {
@@ -389,8 +387,8 @@ impl<'a> PrimaryLink<'a> {
     /// The same malformed bytes would come again, so only a full sync gets past them.
     fn give_up_stream(&self) {
         match self.member {
-            Some(_) => self.node.store.commitment.require_full_sync(),
-            None => self.node.store.stream.forget_history(),
+            Some(_) => self.node.store.log.tell(LogEvent::FullSyncNeeded),
+            None => self.node.store.log.tell_stream(StreamEvent::HistoryForgotten),
         }
     }
 

@@ -12,6 +12,7 @@ use super::rewind::unload_member;
 use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
 use simurgh_kernel::{core, time};
+use simurgh_log::{Ancestry, LogEvent, Promise, StreamEvent, fresh_id};
 use simurgh_node::Node;
 use simurgh_protocol::config::DisklessLoad;
 use simurgh_protocol::planted;
@@ -21,9 +22,6 @@ use simurgh_store::persistence::loading::{LoadedData, Loader};
 use simurgh_store::persistence::snapshotter::SnapshotJob;
 use simurgh_store::persistence::unload::until_freed;
 use simurgh_store::shard::ShardMessage;
-use simurgh_store::stream::ancestry::Ancestry;
-use simurgh_store::stream::fresh_id;
-use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::old_data::OldData;
 use simurgh_store::stream::peers::{Replication, UpstreamStage};
 use simurgh_store::stream::provenance::Provenance;
@@ -91,7 +89,7 @@ impl PrimaryLink<'_> {
     ) -> Result<(), LinkError> {
         let node = self.node;
         let store = &node.store;
-        let loading = LoadingGuard::new(&store.replication, mode, store.stream.head().lineage.id == id);
+        let loading = LoadingGuard::new(&store.replication, mode, store.log.head().lineage.id == id);
         if mode == DisklessLoad::Flush {
             self.keep_last_copy(id).await?;
             tracing::info!("Flushing the old data before the load");
@@ -128,9 +126,9 @@ impl PrimaryLink<'_> {
     async fn keep_last_copy(&mut self, id: ReplicationId) -> Result<(), LinkError> {
         let store = &self.node.store;
         let provenance = store.replication.peers().upstream.as_ref().map(|upstream| upstream.provenance);
-        let own = store.stream.head();
+        let own = store.log.head();
         let may_be_lost = provenance.is_some_and(|provenance| provenance.may_be_lost_to(&own, id, &self.ancestry));
-        if !may_be_lost || store.commitment.is_in_group() {
+        if !may_be_lost || store.log.status().is_in_group {
             return Ok(());
         }
         let mut writing = Box::pin(store.set_data_aside());
@@ -224,12 +222,12 @@ pub(super) async fn replace_data(
     let (id, offset) = origin.map_or_else(|| (fresh_id(), 0), |origin| (origin.id, origin.offset));
     let mut held = store.shards.suspend().await;
     check_epoch(&node.store, epoch)?;
-    if store.commitment.is_in_group() {
+    if store.log.status().is_in_group {
         // Replies that wait have seen writes that the group has not kept.
-        if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
+        if store.log.head().file_position > store.log.kept(Promise::Quorum) {
             close_clients(node);
         }
-        store.commitment.take_new_copy();
+        store.log.tell(LogEvent::CopyReplaced);
     }
     store.replication.forget_data(epoch, origin.is_none());
     if origin.is_none_or(|origin| !origin.is_own) {
@@ -237,7 +235,7 @@ pub(super) async fn replace_data(
     }
     store.adopt_snapshot(&mut held, loaded, id, offset);
     if let Some(origin) = origin {
-        store.stream.learn_ancestry(origin.ancestry);
+        store.log.tell_stream(StreamEvent::AncestryLearned(origin.ancestry));
     }
     held.send(ShardMessage::InvalidateCaches);
     retry_waits(&node.clients);

@@ -1,10 +1,19 @@
 //! A primary's connection to one replica, from PSYNC on.
 //!
-//! Bytes leave only when the append-only file keeps the same promise for them as for a reply, so a replica never shows a write
-//! that a crash of the primary would undo. Whatever the link waits for, it also reads acknowledgements and checks its limits.
+//! A replica is sent the change stream, byte for byte, from the offset at which it stands:
+//!
+//! | the replica | gets |
+//! | --- | --- |
+//! | names an id and an offset that this stream includes | the stream from there, out of the files first if memory no longer has it |
+//! | any other | a snapshot (`send_snapshot.rs`), then the stream from the snapshot's offset |
+//! | is a member of the group | the same, in frames that also tell the committed offset (`member_feed.rs`) |
+//!
+//! Bytes leave only when the log keeps the same promise for them as for a reply, so a replica never shows a write that a
+//! crash of the primary would undo. Only a member gets them at once, because its copy is part of that promise.
+//!
+//! Whatever the link waits for, it also reads acknowledgements and checks its limits.
 
 use super::LinkError;
-use super::file_backlog::{FileBacklog, WINDOW_BYTES};
 use super::foreign_replica::StreamWatch;
 use super::link_pace::LinkPace;
 use super::member_feed::MemberFeed;
@@ -12,6 +21,7 @@ use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
 use simurgh_kernel::{core, time};
+use simurgh_log::{Ancestry, Promise, Sources, StreamEvent, StreamReader, SubscriptionEnd, WINDOW_BYTES};
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::HostPort;
@@ -20,11 +30,7 @@ use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::snapshotter::SnapshotError;
-use simurgh_store::stream::ancestry::Ancestry;
-use simurgh_store::stream::fork::BytesBeforeCut;
-use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
-use simurgh_store::stream::{StreamSubscription, SubscriptionEnd};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -37,7 +43,7 @@ const TICK: Duration = Duration::from_millis(100);
 /// How long the connection of a refused sync stays open. Redis asks again as soon as it is closed.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 /// A snapshot that holds this much for a slow replica is cancelled, well before clients would have to wait for it.
-const HANDED_BYTES_MAX: u64 = simurgh_store::stream::log::CONGESTED_BYTES as u64 / 2;
+const HANDED_BYTES_MAX: u64 = simurgh_log::CONGESTED_BYTES as u64 / 2;
 /// How long full syncs go through a file after that. The replica asks again within seconds.
 const SYNC_BY_FILE_MS: i64 = 600_000;
 
@@ -46,15 +52,13 @@ pub(super) struct ReplicaLink<'a> {
     pub client: &'a ClientShared,
     pub profile: ReplicaProfile,
     pub request: SyncRequest,
-    pub subscription: Option<StreamSubscription<'a>>,
+    pub reader: Option<StreamReader<'a>>,
     /// The snapshot that advances only as fast as this replica reads.
     pub snapshot: Option<Arc<SnapshotPlan>>,
     pub has_acknowledged: bool,
     pub feed: MemberFeed,
     /// For Redis or Valkey, which may lack commands.
     pub watch: Option<StreamWatch>,
-    /// Takes the place of the subscription while the replica is further behind than memory reaches.
-    files: Option<FileBacklog<'a>>,
     pub is_streaming: bool,
     pace: LinkPace<'a>,
     socket: &'a mut NetStream,
@@ -80,13 +84,12 @@ pub(super) async fn serve_replica(
         watch: profile.is_foreign_server().then(StreamWatch::default),
         profile,
         request,
-        subscription: None,
+        reader: None,
         snapshot: None,
         has_acknowledged: false,
         feed: MemberFeed::default(),
-        files: None,
         is_streaming: false,
-        pace: LinkPace::new(&node.store.stream, client.id),
+        pace: LinkPace::new(&node.store.log, client.id),
         socket,
         input,
         tick: Box::pin(time::sleep(TICK)),
@@ -140,7 +143,11 @@ impl Drop for ReplicaLink<'_> {
 
 impl ReplicaLink<'_> {
     async fn run(&mut self, address: &HostPort) -> Result<(), LinkError> {
-        let readable_from = if self.profile.needs_new_names() { self.node.store.stream.use_new_names() } else { 0 };
+        let mut readable_from = 0;
+        if self.profile.needs_new_names() {
+            self.node.store.log.tell_stream(StreamEvent::NewNamesNeeded);
+            readable_from = self.node.store.log.stream().new_names_from;
+        }
         self.check_indexes().await?;
         if self.try_continue(readable_from).await? {
             tracing::info!("Partial resynchronization request from {address} accepted");
@@ -184,7 +191,7 @@ impl ReplicaLink<'_> {
 
     /// The earlier ids to tell this replica.
     pub fn ancestry_of(&self, id: &ReplicationId) -> Ancestry {
-        if self.profile.reads_ancestry() { self.node.store.stream.ancestry_of(id) } else { Ancestry::default() }
+        if self.profile.reads_ancestry() { self.node.store.log.ancestry_of(id) } else { Ancestry::default() }
     }
 
     /// Looks in memory, then in the append-only file. Returns the stream's current id, and the bytes that the search has read.
@@ -195,19 +202,16 @@ impl ReplicaLink<'_> {
     ) -> Result<Option<(ReplicationId, Vec<u8>)>, LinkError> {
         let store = &self.node.store;
         // Every election gives a group a new id, so its replicas are often more than one behind.
-        let follows_ancestry = store.commitment.is_in_group();
-        let BytesBeforeCut { id, end: offset, bytes: before_cut } =
-            store.stream.before_cut(id, offset).unwrap_or(BytesBeforeCut { id: *id, end: offset, bytes: Vec::new() });
-        if let Some(subscription) = store.stream.subscribe(&id, offset, follows_ancestry) {
-            return Ok(Some((self.subscription.insert(subscription).head.lineage.id, before_cut)));
-        }
-        let Some(mut files) = FileBacklog::open(store, &id, offset, follows_ancestry) else {
+        let follows_ancestry = store.log.status().is_in_group;
+        let Some(mut reader) = store.log.read_from(id, offset, follows_ancestry, Sources::All(store.log_files()))
+        else {
             return Ok(None);
         };
-        match self.keep_alive(files.read()).await? {
+        let read = if reader.is_in_files() { self.keep_alive(reader.read_files()).await? } else { Ok(Vec::new()) };
+        match read.map_err(LinkError::from) {
             Ok(mut bytes) => {
-                bytes.splice(..0, before_cut);
-                Ok(Some((self.files.insert(files).id, bytes)))
+                bytes.splice(..0, std::mem::take(&mut reader.before_cut));
+                Ok(Some((self.reader.insert(reader).head.lineage.id, bytes)))
             }
             // The role has changed meanwhile, and the next attempt may well continue.
             Err(error @ LinkError::Subscription(_)) => Err(error),
@@ -219,22 +223,15 @@ impl ReplicaLink<'_> {
     }
 
     /// Sends from the append-only file until the backlog in memory has the rest.
-    async fn send_from_files(&mut self, mut files: FileBacklog<'_>) -> Result<(), LinkError> {
+    async fn send_from_files(&mut self, reader: &mut StreamReader<'_>) -> Result<(), LinkError> {
         sometimes!(ContinuedFromFile);
-        tracing::info!("A replica continues from the append-only file after offset {}", files.offset);
-        loop {
-            self.subscription = self.node.store.stream.subscribe(&files.id, files.offset, false);
-            if let Some(subscription) = &self.subscription {
-                return if subscription.head.lineage.id == files.id {
-                    Ok(())
-                } else {
-                    Err(SubscriptionEnd::NewHistory.into())
-                };
-            }
-            let bytes = self.wait(files.read()).await??;
-            self.pace.tell(self.throttles().then_some(files.offset));
+        tracing::info!("A replica continues from the append-only file after offset {}", reader.offset()?);
+        while !reader.reach_memory()? {
+            let bytes = self.wait(reader.read_files()).await??;
+            self.pace.tell(reader.offset().ok().filter(|_| self.throttles()));
             self.write_from_files(&bytes).await?;
         }
+        Ok(())
     }
 
     async fn write_from_files(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
@@ -243,8 +240,7 @@ impl ReplicaLink<'_> {
         }
         planted!(GapInStream, return Ok(()));
         let store = &self.node.store;
-        self.wait(store.log.until_promised(self.client.core(), self.promise(), store.stream.head().file_position))
-            .await?;
+        self.wait(store.log.until_kept(self.client.core(), self.promise(), store.log.head().file_position)).await?;
         self.check_applicable(bytes).await?;
         // A member's link keeps the buffer of its largest frame.
         for piece in bytes.chunks(WINDOW_BYTES) {
@@ -262,8 +258,9 @@ impl ReplicaLink<'_> {
         let (node, mut bytes) = (self.node, Vec::new());
         self.check_limits()?;
         self.is_streaming = true;
-        if let Some(files) = self.files.take() {
-            self.send_from_files(files).await?;
+        if let Some(mut reader) = self.reader.take_if(|reader| reader.is_in_files()) {
+            self.send_from_files(&mut reader).await?;
+            self.reader = Some(reader);
         }
         if let Some(claim) = self.profile.member {
             return self.feed_member(claim).await;
@@ -271,12 +268,12 @@ impl ReplicaLink<'_> {
         planted!(NewlineInStream, self.write(b"\n").await?);
         loop {
             let read = self.poll_with(|link, cx| {
-                link.subscription.as_ref().expect("a sync has subscribed").poll_read(cx.waker(), &mut bytes)
+                link.reader.as_ref().expect("a sync has its reader").poll_read(cx.waker(), &mut bytes)
             });
-            let position = read.await??;
-            let subscription = self.subscription.as_ref().filter(|_| self.throttles());
-            self.pace.tell(subscription.and_then(|subscription| subscription.offset().ok()));
-            self.wait(node.store.log.until_promised(self.client.core(), self.promise(), position)).await?;
+            let position = read.await??.position;
+            let reader = self.reader.as_ref().filter(|_| self.throttles());
+            self.pace.tell(reader.and_then(|reader| reader.offset().ok()));
+            self.wait(node.store.log.until_kept(self.client.core(), self.promise(), position)).await?;
             self.check_applicable(&bytes).await?;
             self.write(&bytes).await?;
             // Lets this core's clients run, so that one write carries all their changes.
@@ -402,17 +399,19 @@ impl ReplicaLink<'_> {
         let checked = self.check_distance();
         // Cutting a full sync would only start another, so its changes are left to the append-only file.
         if checked == Err(SubscriptionEnd::TooSlow) && !self.is_streaming {
-            let head = self.subscription.take().map(|subscription| subscription.head);
-            self.files = head.and_then(|head| {
-                FileBacklog::open(&self.node.store, &head.lineage.id, head.offset, false)
-                    .filter(|files| files.id == head.lineage.id)
+            let store = &self.node.store;
+            let head = self.reader.take().map(|reader| reader.head);
+            self.reader = head.and_then(|head| {
+                let id = head.lineage.id;
+                let reader = store.log.read_from(&id, head.offset, false, Sources::Files(store.log_files()));
+                reader.filter(|reader| reader.head.lineage.id == id)
             });
         }
-        if self.files.is_some() { Ok(()) } else { Ok(checked?) }
+        if self.reader.as_ref().is_some_and(StreamReader::is_in_files) { Ok(()) } else { Ok(checked?) }
     }
 
     fn check_distance(&mut self) -> Result<(), SubscriptionEnd> {
-        let behind = self.subscription.as_ref().map_or(Ok(0), StreamSubscription::behind)?;
+        let behind = self.reader.as_ref().map_or(Ok(0), StreamReader::behind)?;
         self.client.stream_behind.store(behind, Relaxed);
         let live = self.node.configuration.current();
         let limit = live.config.client_output_buffer_limits.replica;

@@ -12,6 +12,7 @@ use super::{CORE, LinkError};
 use simurgh_cluster::group::LinkReader;
 use simurgh_cluster::replication::{CommandSplitter, PeerError};
 use simurgh_kernel::{sim_hooks, time};
+use simurgh_log::{Ancestry, AofStage, Fork, StreamEvent};
 use simurgh_node::Node;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::encode_command;
@@ -21,9 +22,6 @@ use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::cut_note::CutNote;
 use simurgh_store::persistence::unload::{find_offset, load_files, put_back, settle_files, unload, until_freed};
-use simurgh_store::stream::ancestry::Ancestry;
-use simurgh_store::stream::fork::Fork;
-use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::peers::Replication;
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +38,7 @@ pub(super) async fn ask_for_fork(link: &mut PrimaryLink<'_>) -> Result<Option<Fo
     let text = String::from_utf8_lossy(&line);
     let id = text.strip_prefix('+').and_then(|words| ReplicationId::parse(words.split(' ').next()?.as_bytes()));
     let id = id.ok_or_else(|| PeerError::refused("REPLCONF", &line))?;
-    Ok(link.node.store.stream.fork_from(id, &Ancestry::parse(&text)))
+    Ok(link.node.store.log.fork_from(id, &Ancestry::parse(&text)))
 }
 
 /// All that a member needs from its primary to cut its log back.
@@ -79,7 +77,7 @@ impl Rewound {
     pub async fn perform(self, node: &Arc<Node>, epoch: u64) -> Result<bool, LinkError> {
         let store = &node.store;
         let Fork { offset, next_id, .. } = self.fork;
-        let before = store.stream.head();
+        let before = store.log.head();
         if !unload_member(node, epoch).await? {
             return Err(LinkError::Refused("this node's append-only file does not hold its data yet".to_owned()));
         }
@@ -110,15 +108,15 @@ impl Rewound {
         let note = CutNote { end, id: origin.id, offset: origin.offset };
         let is_noted = store.files.kept.note_cut(store, note).await;
         forget_silence(&node.store.replication, epoch);
-        let before_cut = [store.stream.bytes_before(self.fork), self.select].concat();
+        let before_cut = [store.log.bytes_before(self.fork), self.select].concat();
         replace_data(node, epoch, loaded, Some(origin)).await?;
-        store.stream.keep_before_cut(before_cut);
+        store.log.tell_stream(StreamEvent::KeptBeforeCut(before_cut));
         sometimes!(LogRewound);
         store.stats.group_log_cuts.add(1);
         sim_hooks::report_fact(|| GroupFact::Rewound {
             from: before.place(),
             fork: offset,
-            to: store.stream.head().place(),
+            to: store.log.head().place(),
         });
         if is_noted {
             until_increment_begins(node).await;
@@ -129,7 +127,7 @@ impl Rewound {
 
 /// What a member applies before its next increment begins is only in the base, so a restore from the increments would lack it.
 async fn until_increment_begins(node: &Node) {
-    let begun = node.store.news.until(Topic::State, || node.store.log.stage() != AofStage::Scheduled);
+    let begun = node.store.news.until(Topic::State, || node.store.log.status().stage != AofStage::Scheduled);
     let _ = time::timeout(INCREMENT_PATIENCE, begun).await;
 }
 

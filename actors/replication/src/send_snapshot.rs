@@ -11,6 +11,7 @@ use simurgh_kernel::interruption::unless;
 use simurgh_kernel::sync::oneshot::error::TryRecvError;
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::{core, sim_hooks, time};
+use simurgh_log::{Sources, StreamHead, SubscriptionEnd, fresh_id};
 use simurgh_node::Node;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::planted;
@@ -23,7 +24,6 @@ use simurgh_store::persistence::snapshotter::{
 use simurgh_store::shard::AllShards;
 use simurgh_store::stream::peers::{ReplicaStage, SyncRequest};
 use simurgh_store::stream::role_messages::RoleMessage;
-use simurgh_store::stream::{StreamHead, SubscriptionEnd, fresh_id};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -181,12 +181,16 @@ impl<'a> ReplicaLink<'a> {
     /// Subscribes at another link's cut, from which that link keeps the stream in memory.
     fn accept_share(&mut self, share: SnapshotShare) -> Result<SnapshotShare, LinkError> {
         let head = share.snapshot.head;
-        let found =
-            self.node.store.stream.subscribe(&head.lineage.id, head.offset, false).ok_or(SnapshotError::Cancelled)?;
+        let found = self
+            .node
+            .store
+            .log
+            .read_from(&head.lineage.id, head.offset, false, Sources::Memory)
+            .ok_or(SnapshotError::Cancelled)?;
         if found.head.lineage.id != head.lineage.id {
             return Err(SubscriptionEnd::NewHistory.into());
         }
-        self.subscription.insert(found).head = head;
+        self.reader.insert(found).head = head;
         Ok(share)
     }
 
@@ -241,10 +245,10 @@ impl<'a> ReplicaLink<'a> {
     fn subscribe(&mut self, allows_zero: bool) -> StreamHead {
         let store = &self.node.store;
         if self.profile.snapshot_only {
-            return store.stream.head();
+            return store.log.head();
         }
-        store.files.index_end(&store.log, &store.stream);
-        let head = self.subscription.insert(store.stream.subscribe_at_cut(&store.log, allows_zero)).head;
+        store.files.index_end(&store.log);
+        let head = self.reader.insert(store.log.read_after_snapshot(allows_zero)).head;
         store.replication.role_actor.send_once(RoleMessage::BacklogStarted);
         sim_hooks::report_fact(|| HistoryOffered {
             id: head.lineage.id.to_string(),
@@ -255,7 +259,7 @@ impl<'a> ReplicaLink<'a> {
 
     async fn announce(&mut self, head: &StreamHead) -> Result<(), LinkError> {
         let node = self.node;
-        self.keep_alive(node.store.log.until_promised(self.client.core(), self.promise(), head.file_position)).await?;
+        self.keep_alive(node.store.log.until_kept(self.client.core(), self.promise(), head.file_position)).await?;
         if self.request == SyncRequest::Legacy {
             return Ok(());
         }
@@ -283,7 +287,7 @@ fn has_data(node: &Node) -> bool {
     let replication = &node.store.replication;
     let is_flushed = replication.is_flushed();
     planted!(EmptySnapshot, let is_flushed = false);
-    !is_flushed && (!replication.is_replica() || node.store.stream.has_backlog())
+    !is_flushed && (!replication.is_replica() || node.store.log.has_backlog())
 }
 
 pub(super) fn may_cut(node: &Node) -> bool {

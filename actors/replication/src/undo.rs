@@ -11,7 +11,6 @@
 
 use super::LinkError;
 use super::apply::StreamApplier;
-use super::file_backlog::FileBacklog;
 use super::history::check_epoch;
 use super::parse_ahead::BatchLookups;
 use super::primary_link::{PrimaryLink, TICK};
@@ -21,6 +20,7 @@ use simurgh_cluster::replication::{
     CommandSplitter, KeyNames, MemberClaim, PeerError, UndoObstacle, UndoPlan, take_line,
 };
 use simurgh_kernel::{sim_hooks, time};
+use simurgh_log::{Fork, LogEvent, Promise, Rewind, Sources, StreamEvent};
 use simurgh_node::Node;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::encode_command;
@@ -33,8 +33,6 @@ use simurgh_store::persistence::engine::fetch_small;
 use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::cold::{KeyHome, WantedKey};
 use simurgh_store::shard::key_dump::KeyDump;
-use simurgh_store::stream::fork::{Fork, Rewind};
-use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 
 /// The most bytes of the tail, of the fetched values, and of the stream since the fork. All shards are held for that much work.
@@ -69,12 +67,12 @@ pub async fn dump_for_undo(
         }
     }
     let mut held = store.shards.suspend().await;
-    if !store.commitment.leads(claim) {
+    if !store.log.progress().leads(claim) {
         return Err("it is no longer the primary");
     }
     let mut dump = KeyDump::new(&names, wanted_bytes.min(bytes_max(&node)));
     held.send(ShardMessage::DumpKeys(&mut dump));
-    let line = format!("{} {}\r\n", store.stream.head().offset, time::wall_ms());
+    let line = format!("{} {}\r\n", store.log.head().offset, time::wall_ms());
     drop(held);
     Ok([line.as_bytes(), &dump.commands?].concat())
 }
@@ -105,21 +103,22 @@ pub(super) struct TailUndo {
 }
 
 async fn read_tail(store: &Store, fork: Fork, bytes_max: usize) -> Result<Vec<u8>, UndoObstacle> {
-    let end = store.stream.head().offset;
+    let end = store.log.head().offset;
     if end - fork.offset > bytes_max as u64 {
         return Err(UndoObstacle::TooLarge);
     }
     // With renamed commands, the stream's names are not those of the table.
-    if store.is_unloaded() || store.stream.verbatim_from().is_none() {
+    if store.is_unloaded() || store.log.stream().verbatim_from.is_none() {
         return Err(UndoObstacle::Incomplete);
     }
-    if let Some(tail) = store.stream.tail_after(fork) {
+    if let Some(tail) = store.log.tail_after(fork) {
         return Ok(tail);
     }
-    let mut files = FileBacklog::open(store, &fork.shared_id, fork.offset, true).ok_or(UndoObstacle::Incomplete)?;
+    let reader = store.log.read_from(&fork.shared_id, fork.offset, true, Sources::Files(store.log_files()));
+    let mut reader = reader.ok_or(UndoObstacle::Incomplete)?;
     let mut tail = Vec::new();
-    while files.offset < end {
-        tail.extend(files.read().await.map_err(|_| UndoObstacle::Incomplete)?);
+    while reader.offset().is_ok_and(|offset| offset < end) {
+        tail.extend(reader.read_files().await.map_err(|_| UndoObstacle::Incomplete)?);
     }
     Ok(tail)
 }
@@ -174,7 +173,7 @@ impl TailUndo {
             return Ok(give_up(link, UndoObstacle::TooLarge));
         }
         // Readers of the files would take the tail for the stream that ends at the same offset.
-        if offset == store.stream.head().offset {
+        if offset == store.log.head().offset {
             return Ok(give_up(link, "both logs end at the same offset"));
         }
         Ok(Some(Self { fork, plan, fetched, offset, now_ms, restores }))
@@ -219,7 +218,7 @@ impl TailUndo {
         let rewind = Rewind { fork: self.fork, id, ancestry: link.ancestry.clone(), now_ms: self.now_ms };
         let undoing = Undoing { rewind, gap: &gap };
         let lookups = BatchLookups::of(node, commands);
-        let before = node.store.stream.head();
+        let before = node.store.log.head();
         while applier.apply_or_undo(commands, &lookups, Some(&undoing)).await? == 0 {
             let _ = time::timeout(TICK, node.store.until_ready_for_changes()).await;
             check_epoch(&node.store, link.epoch)?;
@@ -269,12 +268,12 @@ impl Undoing<'_> {
     pub fn conclude(&self, node: &Node) -> &[u8] {
         let store = &node.store;
         // Replies that wait have seen writes that the group has not kept.
-        let has_open_writes = store.stream.head().file_position > store.log.kept(Promise::Quorum);
+        let has_open_writes = store.log.head().file_position > store.log.kept(Promise::Quorum);
         if has_open_writes {
             close_clients(node);
         }
-        store.commitment.take_new_copy();
-        store.stream.rewind_at_next_batch(self.rewind.clone());
+        store.log.tell(LogEvent::CopyReplaced);
+        store.log.tell_stream(StreamEvent::RewindPlanned(Box::new(self.rewind.clone())));
         self.gap
     }
 }

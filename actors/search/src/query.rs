@@ -197,7 +197,7 @@ pub(crate) fn start(
         let found = query.run_in_hold(client, shards);
         // The reply waits as that of any hold. A cursor's rows may show all that the log has by the commit.
         let Some(next) = query.next_page(&found, began_ns) else {
-            return reply(client, &query, found, client.node.store.log.end());
+            return reply(client, &query, found, client.node.store.log.stream().end);
         };
         query = next;
     }

@@ -2,6 +2,8 @@
 
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId};
+use simurgh_kernel::sim_hooks::report_fact;
+use simurgh_log::LogFact;
 use simurgh_storage::aof::manifest::Manifest;
 use std::sync::Arc;
 
@@ -65,4 +67,16 @@ pub enum GroupFact {
     Rewound { from: Option<LogPlace>, fork: u64, to: Option<LogPlace> },
     /// A member lets its clients see the stream up to this end.
     Shown(LogEnd),
+}
+
+/// Reports a fact of the log under the name that the judges know.
+pub(crate) fn report_of_log(fact: LogFact) {
+    match fact {
+        LogFact::Synced(position) => report_fact(|| DiskFact::LogSynced(position)),
+        LogFact::Committed(place) => report_fact(|| GroupFact::Committed(place)),
+        LogFact::FileCommitted(EpochStart { group, epoch, .. }, position) => {
+            report_fact(|| GroupFact::FileCommitted { epoch, group, position });
+        }
+        LogFact::ReadsConfirmed(epoch) => report_fact(|| GroupFact::ReadsConfirmed { epoch }),
+    }
 }

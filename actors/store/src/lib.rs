@@ -1,10 +1,10 @@
-//! The shards of a node with their change stream, files and settings.
+//! The shards of a node with their files and settings.
 //!
 //! A module may use only the modules below it in this table.
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `log_writer` | the actor that writes the append-only file |
+//! | `log_host` | what the log writer needs of the store |
 //! | `persistence` | the `Store`; the snapshotter, the checkpointer, loading and recovery |
 //! | `routes` | the slots that a node of a cluster serves |
 //! | `shard` | the shard actor: its messages, its mailbox, and the hold of the request path |
@@ -22,7 +22,7 @@ pub mod facts;
 #[doc(hidden)]
 pub mod fixture;
 pub mod indexes;
-pub mod log_writer;
+pub mod log_host;
 pub mod memory;
 pub mod news;
 pub mod persistence;

@@ -1,8 +1,10 @@
 //! Waits for values that other parts of the node publish. Whoever changes such a value announces that afterwards.
 
+use crate::facts;
 use simurgh_kernel::condition;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::sync::futures::Notified;
+use simurgh_log::{LogFact, LogObserver};
 
 /// What a wait depends on. Each topic includes [`Topic::State`].
 #[derive(Clone, Copy, Debug)]
@@ -39,5 +41,19 @@ impl News {
     /// Waits until a condition holds.
     pub async fn until(&self, topic: Topic, is_met: impl Fn() -> bool) {
         condition::until(&self.0[topic as usize], is_met).await;
+    }
+}
+
+impl LogObserver for News {
+    fn note_state(&self) {
+        self.announce(Topic::State);
+    }
+
+    fn progress(&self) -> &Notify {
+        &self.0[Topic::Log as usize]
+    }
+
+    fn report(&self, fact: LogFact) {
+        facts::report_of_log(fact);
     }
 }

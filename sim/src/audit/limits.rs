@@ -146,7 +146,7 @@ fn clock_ms(node: &Node) -> Option<i64> {
 fn connections(node: &Node, config: &Config) -> Option<Usage> {
     let mut clients = node.clients.all();
     clients.retain(|client| !client.is_primary.load(Relaxed) && client.member.get().is_none());
-    clients.retain(|client| !node.store.commitment.is_in_group() || client.commands.load(Relaxed) > 0);
+    clients.retain(|client| !node.store.log.status().is_in_group || client.commands.load(Relaxed) > 0);
     let chances = clients.last()?.id;
     Some(Usage { used: clients.len() as u64, limit: config.max_clients.into(), chances, ..Usage::default() })
 }
@@ -191,15 +191,15 @@ fn output_of_clients(node: &Node, config: &Config) -> Option<Usage> {
 /// A replica is not cut within the backlog, because that would free nothing.
 fn output_of_replicas(node: &Node, config: &Config) -> Option<Usage> {
     let limit = Some(config.client_output_buffer_limits.replica.hard_bytes).filter(|limit| *limit > 0)?;
-    let beyond_backlog = Some(node.store.stream.memory_for_replicas() as u64).filter(|bytes| *bytes > 0)?;
-    let chances = *node.store.stream.backlog_offsets()?.end();
+    let beyond_backlog = Some(node.store.log.memory().for_replicas as u64).filter(|bytes| *bytes > 0)?;
+    let chances = *node.store.log.stream().backlog_offsets?.end();
     Some(Usage { used: config.replication.backlog_bytes + beyond_backlog, limit, chances, ..Usage::default() })
 }
 
 /// Bytes that a slow replica lacks do not count, and only whole blocks are freed.
 fn backlog(node: &Node, config: &Config) -> Option<Usage> {
-    let (start, end) = node.store.stream.backlog_offsets()?.into_inner();
-    let used = (end - start).saturating_sub(node.store.stream.memory_for_replicas() as u64);
+    let (start, end) = node.store.log.stream().backlog_offsets?.into_inner();
+    let used = (end - start).saturating_sub(node.store.log.memory().for_replicas as u64);
     let slack = Knob::BacklogBlock.or(16_u64 << 10);
     Some(Usage { used, limit: config.replication.backlog_bytes, slack, chances: end, case: 0 })
 }

@@ -1,12 +1,12 @@
 //! A2: a node's files load to the data in its memory. A spare server loads a copy of them, where no primary and no client can hide
 //! a loss.
 
+use simurgh_log::{CopyState, Promise};
 use std::cell::RefCell;
 use std::time::Duration;
 
 use simurgh_kernel::time;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
-use simurgh_store::stream::commitment::CopyState;
 use simurgh_system::Node;
 
 use super::{Contents, Way};
@@ -55,10 +55,13 @@ pub async fn judge_files(world: &SimWorld, node: &SimNode) -> Option<()> {
         let server = node.server().filter(|server| server.status().has_aof && !has_passing_index(server))?;
         let log = &server.store.log;
         // A member that has given up its copy keeps a part of the failed batch, until it has loaded its files again.
-        let has_copy = !server.store.commitment.is_in_group() || server.store.commitment.copy() != CopyState::Unknown;
-        let is_written = has_copy && log.safe() == log.end() && log.queued_bytes() == 0 && !log.refuses();
+        let has_copy = !server.store.log.status().is_in_group || server.store.log.status().copy != CopyState::Unknown;
+        let is_written = has_copy
+            && log.kept(Promise::InForce) == log.stream().end
+            && log.stream().queued_bytes == 0
+            && !log.status().refuses;
         let Some((_, contents)) = is_written.then(|| Contents::read(&server)).flatten() else { continue };
-        let is_synced = log.synced() == log.end() && !node.platter.has_lied();
+        let is_synced = log.kept(Promise::Synced) == log.stream().end && !node.platter.has_lied();
         let disk = if is_synced { node.platter.after_power_loss(time::monotonic_ns()) } else { node.platter.clone() };
         let (files, settings) = (files_of(&disk), server.configuration.current().settings.clone());
         drop(server);

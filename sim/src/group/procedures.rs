@@ -3,6 +3,7 @@
 //! Each begins while all copies are equal and on their disks, so even one that accepts a loss must lose nothing. Half of them
 //! meet faults while they take effect. The judges of the ending then run again.
 
+use simurgh_log::{Promise, Wish};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -76,9 +77,9 @@ pub async fn follow(group: &Arc<SimGroup>) -> bool {
 async fn until_synced(group: &SimGroup) {
     for server in group.world.nodes.iter().filter_map(SimNode::server) {
         let log = &server.store.log;
-        let end = log.end();
-        log.sync_soon(0, end);
-        while log.synced() < end && !group.world.is_stopping() {
+        let end = log.stream().end;
+        log.want(0, Wish::MarkSynced(end));
+        while log.kept(Promise::Synced) < end && !group.world.is_stopping() {
             time::sleep(Duration::from_millis(20)).await;
         }
     }

@@ -19,7 +19,7 @@ pub fn judge_demotion(node: &Node) -> Verdict {
             return Err(format!("R1: client {} still waits to write, although the node is demoted", client.id));
         }
     }
-    if node.store.commitment.is_in_group() { judge_closing(node) } else { Ok(()) }
+    if node.store.log.status().is_in_group { judge_closing(node) } else { Ok(()) }
 }
 
 /// A reply that waits for a quorum must never be sent, because a later epoch may drop its write.

@@ -3,6 +3,7 @@
 use super::view;
 use simurgh_cluster::migration::MARK_REPLY;
 use simurgh_kernel::sim_hooks;
+use simurgh_log::Promise;
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::session::ImportSession;
@@ -13,7 +14,6 @@ use simurgh_protocol::{Args, CommandError, planted, rarely};
 use simurgh_storage::Shards;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::shard::contents::keys_in;
-use simurgh_store::stream::log::Promise;
 use std::sync::atomic::Ordering::Relaxed;
 
 const NOT_READY: CommandError = CommandError::Text("TRYAGAIN this node is not ready for that migration");
@@ -53,7 +53,7 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     let routes = client.node.slots.routes().filter(|routes| routes.assignment.map.id.0 == cluster).ok_or(NOT_READY)?;
     let migration = routes.running(number).filter(|it| it.to == routes.assignment.group).ok_or(NOT_READY)?;
     // Before its epoch is committed, a primary cannot tell that its group has no keys in these slots.
-    if client.node.store.commitment.committed().is_none()
+    if client.node.store.log.progress().committed.is_none()
         || client.node.store.awaits_base()
         || routes.has_leftovers_in(&migration.slots)
     {
@@ -88,9 +88,9 @@ fn mark(client: &mut Client, is_last: bool, shards: &mut dyn Shards) -> Result<(
         client.node.slots.expect(&import.slots);
     }
     client.commit_so_far(shards);
-    let (head, start) = (client.node.store.stream.head(), client.reply.len());
+    let (head, start) = (client.node.store.log.head(), client.reply.len());
     client.reply.simple(&format!("{MARK_REPLY}{}", head.offset));
-    if let Some(led) = client.node.store.commitment.led() {
+    if let Some(led) = client.node.store.log.progress().led {
         sim_hooks::report_fact(|| GroupFact::Marked {
             group: led.group,
             offset: head.offset,

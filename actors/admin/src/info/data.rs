@@ -2,6 +2,7 @@
 
 use super::memory::percent;
 use super::{InfoSource, Lines};
+use simurgh_log::Promise;
 use simurgh_store::persistence::snapshotter::SnapshotJob;
 use simurgh_store::shard::census::KeyCounts;
 
@@ -45,20 +46,20 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("aof_enabled", u8::from(live.config.append_only));
     lines.field(
         "aof_rewrite_in_progress",
-        u8::from(state.is_active(SnapshotJob::Rewrite) || node.store.log.stage().lacks_base()),
+        u8::from(state.is_active(SnapshotJob::Rewrite) || node.store.log.status().stage.lacks_base()),
     );
-    let is_base_postponed = state.is_saving() && node.store.log.stage().lacks_base();
+    let is_base_postponed = state.is_saving() && node.store.log.status().stage.lacks_base();
     lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled || is_base_postponed));
     lines.field("aof_last_rewrite_time_sec", state.rewrites.seconds);
     lines.field("aof_current_rewrite_time_sec", seconds_of(SnapshotJob::Rewrite));
     lines.field("aof_last_bgrewrite_status", status(state.rewrites.is_ok()));
     lines.field("aof_rewrites", state.rewrites.count);
     lines.field("aof_rewrites_consecutive_failures", state.rewrites.failures);
-    lines.field("aof_last_write_status", status(!node.store.log.refuses()));
+    lines.field("aof_last_write_status", status(!node.store.log.status().refuses));
     lines.field("aof_last_cow_size", state.rewrites.held_bytes);
     lines.zeros(&["module_fork_in_progress", "module_fork_last_cow_size"]);
     if live.config.append_only {
-        let (size, backlog) = (node.store.files.bytes(), node.store.log.queued_bytes());
+        let (size, backlog) = (node.store.files.bytes(), node.store.log.stream().queued_bytes);
         lines.field("aof_current_size", size);
         lines.field("aof_base_size", node.store.files.bytes_at_base());
         lines.field("aof_kept_size", node.store.files.kept.bytes());
@@ -68,11 +69,11 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
         lines.field("aof_buffer_length", backlog);
         lines.field("aof_pending_bio_fsync", 0);
         lines.field("aof_delayed_fsync", 0);
-        lines.field("aof_position", node.store.log.end());
-        lines.field("aof_safe_position", node.store.log.safe());
-        lines.field("aof_synced_position", node.store.log.synced());
+        lines.field("aof_position", node.store.log.stream().end);
+        lines.field("aof_safe_position", node.store.log.kept(Promise::InForce));
+        lines.field("aof_synced_position", node.store.log.kept(Promise::Synced));
         lines.field("aof_fsync", live.config.append_fsync.name());
-        lines.field("aof_base_missing", u8::from(node.store.log.stage().lacks_base()));
+        lines.field("aof_base_missing", u8::from(node.store.log.status().stage.lacks_base()));
     }
     if is_loading {
         let (read, total) = (load.read_bytes, load.total_bytes);

@@ -4,6 +4,7 @@ use super::server::ABOUT;
 use super::{InfoSource, Lines};
 use crate::memory::process_memory;
 use simurgh_kernel::time;
+use simurgh_log::LogMemory;
 use simurgh_store::memory::reading::MemoryReading;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -37,7 +38,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     excess(lines, ["allocator_rss_ratio", "allocator_rss_bytes"], mapped, active);
     excess(lines, ["rss_overhead_ratio", "rss_overhead_bytes"], resident, mapped);
     excess(lines, ["mem_fragmentation_ratio", "mem_fragmentation_bytes"], resident, used);
-    let (stream, for_replicas) = (node.store.stream.memory(), node.store.stream.memory_for_replicas());
+    let LogMemory { backlog: stream, for_replicas, .. } = node.store.log.memory();
     let exempt = node.store.exempt_memory();
     let transient = node.store.memory.transient.usage(time::monotonic_ns());
     lines.field("mem_not_counted_for_evict", exempt.buffer_bytes + transient.bytes);
@@ -47,7 +48,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("mem_clients_slaves", for_replicas);
     lines.field("mem_clients_normal", node.clients.counts.memory_bytes.load(Relaxed));
     lines.field("mem_cluster_links", 0);
-    lines.field("mem_aof_buffer", node.store.log.queued_bytes());
+    lines.field("mem_aof_buffer", node.store.log.stream().queued_bytes);
     lines.field("mem_latency_histograms", exempt.histogram_bytes);
     lines.field("mem_allocator", node.store.memory.allocator_name());
     lines.zeros(&["mem_overhead_db_hashtable_rehashing"]);

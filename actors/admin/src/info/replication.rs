@@ -3,14 +3,14 @@
 use super::{InfoSource, Lines};
 use simurgh_cluster::group::FailoverRules;
 use simurgh_cluster::role::Role;
+use simurgh_log::{Log, StreamHead};
 use simurgh_store::stream::peers::{ReplicaStage, Upstream, UpstreamStage, seconds_since};
-use simurgh_store::stream::{ChangeStream, StreamHead};
 
 pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (store, live) = (&source.node.store, source.node.configuration.current());
     // Read before the offset, because a further replica takes that offset to be at least this recent.
     let lag_ms = store.replication.lag_ms();
-    let (config, peers, head) = (&live.config.replication, store.replication.peers(), store.stream.head());
+    let (config, peers, head) = (&live.config.replication, store.replication.peers(), store.log.head());
     lines.field("role", if peers.upstream.is_some() { "slave" } else { "master" });
     if let Some(upstream) = &peers.upstream {
         // Operators of a Redis Cluster wait for this line before they stop the primary.
@@ -26,7 +26,7 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
         if config.read_lag_ms_max > 0 {
             lines.field("replica_lag_ms", lag_ms.unwrap_or(-1));
         }
-        lines.field("replica_dropped_writes", store.stream.dropped_writes());
+        lines.field("replica_dropped_writes", store.log.stream().dropped_writes);
         if !upstream.refusal.is_empty() {
             lines.field("replica_refusal", &upstream.refusal);
         }
@@ -39,7 +39,7 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
         lines.field("min_slaves_good_slaves", peers.good(config.lag_seconds_max));
     }
     if config.throttle_bytes > 0 {
-        lines.field("repl_throttling", u8::from(store.stream.throttle.is_engaged()));
+        lines.field("repl_throttling", u8::from(store.log.throttle.is_engaged()));
     }
     for (index, replica) in peers.replicas.values().enumerate() {
         let (state, lag) = match replica.stage {
@@ -62,7 +62,7 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     };
     lines.field("master_failover_state", failover);
     history(&head, lines);
-    backlog(&store.stream, config.backlog_bytes, lines);
+    backlog(&store.log, config.backlog_bytes, lines);
 }
 
 fn link_to_primary(upstream: &Upstream, is_up: bool, offset: u64, lines: &mut Lines) {
@@ -97,8 +97,8 @@ fn history(StreamHead { lineage, offset, .. }: &StreamHead, lines: &mut Lines) {
     lines.field("second_repl_offset", lineage.before.map_or(-1, |(_, offset)| i128::from(offset)));
 }
 
-fn backlog(stream: &ChangeStream, size: u64, lines: &mut Lines) {
-    let offsets = stream.backlog_offsets().map(std::ops::RangeInclusive::into_inner);
+fn backlog(log: &Log, size: u64, lines: &mut Lines) {
+    let offsets = log.stream().backlog_offsets.map(std::ops::RangeInclusive::into_inner);
     lines.field("repl_backlog_active", u8::from(offsets.is_some()));
     lines.field("repl_backlog_size", size);
     lines.field("repl_backlog_first_byte_offset", offsets.map_or(0, |(start, _)| start + 1));

@@ -10,12 +10,12 @@ use super::Client;
 use super::wait::{Attendant, GivenUp};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
+use simurgh_log::Promise;
 use simurgh_protocol::{CommandError, planted};
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::memory::transient::CopyGuard;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::log::Promise;
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -122,7 +122,7 @@ impl DeferredRead {
     /// The same for a read that began in `epoch`. It fails in a later one: the group may have given up writes that it has seen.
     pub fn hold_reply_of_epoch(client: &mut Client, epoch: u64, position: u64) -> Result<(), CommandError> {
         let store = &client.node.store;
-        if store.commitment.is_in_group() && store.replication.epoch() != epoch {
+        if store.log.status().is_in_group && store.replication.epoch() != epoch {
             return Err(CommandError::Text("TRYAGAIN This node has changed its role while the query ran"));
         }
         Self::hold_reply(client, position);

@@ -4,9 +4,9 @@ use crate::client::session::Session;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::time;
+use simurgh_log::{AofStage, DurabilityChoice, FsyncMode, GroupChoice, Promise, Wish};
 use simurgh_protocol::{CommandError, Reply, planted};
 use simurgh_store::news::Topic;
-use simurgh_store::stream::log::{AofStage, DurabilityChoice, FsyncMode, GroupChoice};
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -88,7 +88,7 @@ impl Session {
     fn waives_quorum(&self) -> bool {
         self.durability.group_choice() == Some(GroupChoice::Async)
             && self.live.config.waits_for_quorum
-            && self.node.store.commitment.is_in_group()
+            && self.node.store.log.status().is_in_group
     }
 
     /// A write command has changed something.
@@ -138,14 +138,14 @@ impl Acknowledged {
 
     /// The position is read first: it also moves while there is no file, but a base that is installed later covers it.
     fn is_on_disk(&self, node: &Node) -> bool {
-        let is_synced = node.store.log.synced() >= self.position;
-        planted!(EarlyWaitAof if node.store.log.mode() != FsyncMode::Off, return is_synced);
-        is_synced && node.store.log.stage() == AofStage::On
+        let is_synced = node.store.log.kept(Promise::Synced) >= self.position;
+        planted!(EarlyWaitAof if node.store.log.status().mode != FsyncMode::Off, return is_synced);
+        is_synced && node.store.log.status().stage == AofStage::On
     }
 
     /// Whether it asks for an append-only file that is switched off.
     fn is_futile(&self, node: &Node) -> bool {
-        self.local && node.store.log.stage() == AofStage::Off
+        self.local && node.store.log.status().stage == AofStage::Off
     }
 
     /// Whether nothing more is waited for.
@@ -171,7 +171,7 @@ impl Acknowledged {
             node.store.request_acks(self.offset);
         }
         if self.local {
-            node.store.log.want_synced(client.core(), self.position);
+            node.store.log.want(client.core(), Wish::Synced(self.position));
         }
         loop {
             let is_local_met = self.is_local_met(node);

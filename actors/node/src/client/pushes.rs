@@ -9,12 +9,11 @@ use crate::client::session::Session;
 use crate::client::wait::{GivenUp, KeyWait, Pending};
 use crate::observers::pubsub::{Bundle, Publisher};
 use crate::registry::push::Push;
+use simurgh_log::{Embargo, FsyncMode};
 use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
 use simurgh_storage::Shards;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
-use simurgh_store::stream::embargo::Embargo;
-use simurgh_store::stream::log::FsyncMode;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
@@ -54,7 +53,7 @@ impl Pushes {
     /// This client as the source of a message. [`Pushes::settle`] must follow.
     fn publisher(&mut self, session: &Session, is_in_script: bool) -> Publisher {
         // A script may write to further shards behind its message, so that waits for the script's end in any mode.
-        let must_wait = session.node.store.log.mode() != FsyncMode::Off || is_in_script;
+        let must_wait = session.node.store.log.status().mode != FsyncMode::Off || is_in_script;
         if self.embargo.is_none() && must_wait {
             self.embargo = Some(Embargo::new(session.promise()));
         }

@@ -3,9 +3,8 @@
 //! Replies leave in order, so a waiting reply also holds back later ones.
 
 use crate::client::session::Session;
+use simurgh_log::{Embargo, Log, Promise, UnwrittenQuestion, Wish};
 use simurgh_protocol::planted;
-use simurgh_store::stream::embargo::Embargo;
-use simurgh_store::stream::log::{AofLog, Promise};
 use std::collections::VecDeque;
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -37,8 +36,10 @@ struct ReplyHold {
 impl ReplyHold {
     /// Whether the log has failed since the read, at records that leave its key alone.
     #[inline]
-    fn is_spared(&self, log: &AofLog) -> bool {
-        self.key.is_some_and(|hash| log.refuses() && log.spares_key(self.promise, hash.get()))
+    fn is_spared(&self, log: &Log) -> bool {
+        self.key.is_some_and(|hash| {
+            log.status().refuses && log.ask_unwritten(self.promise, UnwrittenQuestion::SparesKey(hash.get()))
+        })
     }
 }
 
@@ -70,11 +71,11 @@ impl ReplyHolds {
 
     /// Whether the last reply waits behind so many uncommitted bytes that the client should send no more for now.
     #[inline]
-    pub fn outruns_group(&self, log: &AofLog) -> bool {
+    pub fn outruns_group(&self, log: &Log) -> bool {
         const UNCOMMITTED_BYTES_MAX: u64 = 8 << 20;
         self.0.back().is_some_and(|last| {
             last.promise >= Promise::Quorum
-                && log.safe().saturating_sub(log.kept(Promise::Quorum)) > UNCOMMITTED_BYTES_MAX
+                && log.kept(Promise::InForce).saturating_sub(log.kept(Promise::Quorum)) > UNCOMMITTED_BYTES_MAX
         })
     }
 
@@ -103,10 +104,10 @@ impl ReplyHolds {
         self.insert(ReplyHold { start, position, promise, embargo: None, has_waker: false, key });
         let store = &session.node.store;
         if matches!(promise, Promise::Synced | Promise::Quorum) {
-            store.log.want_synced(session.shared.core(), position);
+            store.log.want(session.shared.core(), Wish::Synced(position));
         }
         if promise == Promise::Quorum {
-            store.commitment.want_committed(&store.log, session.shared.core(), position);
+            store.log.want(session.shared.core(), Wish::Committed(position));
         }
     }
 
@@ -128,7 +129,8 @@ impl ReplyHolds {
         let store = &session.node.store;
         if !store.replication.is_replica() {
             planted!(UnconfirmedReads, return);
-            let round = store.commitment.await_round(&store.log);
+            let round = store.log.ask_round();
+            store.log.want(session.shared.core(), Wish::Confirmed(round));
             self.add(session, start, round, Promise::Confirmed);
         }
     }

@@ -5,13 +5,13 @@ use crate::node::Node;
 use crate::observers::tracking::Changed;
 use crate::registry::inbox::ServedCommand;
 use simurgh_kernel::time;
+use simurgh_log::Promise;
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::Command;
 use simurgh_storage::Discarded;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::shard::contention::Contention;
 use simurgh_store::stats::Stats;
-use simurgh_store::stream::log::Promise;
 use std::ops::Deref;
 use std::sync::Arc;
 

@@ -9,6 +9,7 @@ use crate::registry::detached::DetachedSession;
 use crate::registry::subscriptions::SubscriptionKind;
 use crate::registry::tracking_mode::TrackingFlags;
 use simurgh_kernel::time;
+use simurgh_log::DurabilityChoice;
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::resp::{Limits, encode_command};
 use simurgh_protocol::{Args, Reply};
@@ -16,7 +17,6 @@ use simurgh_storage::Shards;
 use simurgh_storage::blocking::Waiter;
 use simurgh_store::shard::AllShards;
 use simurgh_store::shard::hold::HeldShards;
-use simurgh_store::stream::log::DurabilityChoice;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Stands for all watched keys and counts as changed, so EXEC fails and the client tries again.

@@ -6,10 +6,10 @@ use crate::registry::Clients;
 use crate::registry::limits::output_limit;
 use crate::registry::shared::ClientShared;
 use crate::registry::subscriptions::ChannelName;
+use simurgh_log::Embargo;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::planted;
 use simurgh_protocol::resp::Protocol;
-use simurgh_store::stream::embargo::Embargo;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 

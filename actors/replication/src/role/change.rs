@@ -2,6 +2,7 @@
 
 use simurgh_cluster::role::{RoleAction, RoleEvent};
 use simurgh_kernel::sim_hooks::report_fact;
+use simurgh_log::{Promise, StreamEvent};
 use simurgh_node::Node;
 use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
@@ -13,7 +14,6 @@ use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::Demoted;
 use simurgh_store::news::Topic;
 use simurgh_store::shard::AllShards;
-use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -46,8 +46,8 @@ fn perform(node: &Node, action: RoleAction) {
         RoleAction::Follow(Some(primary)) => tracing::info!("This server is now a replica of {primary}"),
         RoleAction::Follow(None) | RoleAction::TakeWrites => {}
         RoleAction::DrawNewId => {
-            store.stream.end_relay();
-            tracing::info!("This server is now a primary, with replication id {}", store.stream.head().lineage.id);
+            store.log.tell_stream(StreamEvent::RelayEnded);
+            tracing::info!("This server is now a primary, with replication id {}", store.log.head().lineage.id);
         }
         RoleAction::Configure(primary) => note_replicaof(&node.configuration, primary),
         RoleAction::Warn(warning) => tracing::warn!("{warning}"),
@@ -88,10 +88,10 @@ fn must_stay(client: &ClientShared) -> bool {
 /// that would miss messages without noticing.
 fn close_clients_in_doubt(node: &Node) {
     let store = &node.store;
-    let has_open_replies = store.stream.head().file_position > store.log.kept(Promise::Quorum)
-        || store.commitment.has_open_round(&store.log);
+    let has_open_replies =
+        store.log.head().file_position > store.log.kept(Promise::Quorum) || store.log.progress().has_open_round;
     for client in node.clients.all().iter().filter(|client| !must_stay(client)) {
-        let wants_quorum = store.log.has_promised_quorum() || client.has_chosen_quorum.load(Relaxed);
+        let wants_quorum = store.log.status().has_promised_quorum || client.has_chosen_quorum.load(Relaxed);
         let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
         if is_observer
             || client.is_replica.load(Relaxed)

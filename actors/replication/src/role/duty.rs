@@ -10,6 +10,7 @@ use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::ChildTask;
 use simurgh_kernel::core::abort_on_panic;
 use simurgh_kernel::{sim_hooks, time};
+use simurgh_log::{AofStage, LogEvent, Promise, StreamEvent, StreamHead, Wish};
 use simurgh_node::Node;
 use simurgh_protocol::planted;
 use simurgh_store::control::pause::WriteFence;
@@ -18,8 +19,6 @@ use simurgh_store::news::Topic;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::reload::{Reload, reload};
 use simurgh_store::shard::AllShards;
-use simurgh_store::stream::StreamHead;
-use simurgh_store::stream::log::{AofStage, Promise};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +38,7 @@ impl DutyKeeper {
                 let held = hold_for_group(node).await;
                 // A promise needs whole files, and a file that has failed is rewritten from memory.
                 let needs_data =
-                    matches!(duty, Duty::Lead { .. } | Duty::Idle) || node.store.log.stage() != AofStage::On;
+                    matches!(duty, Duty::Lead { .. } | Duty::Idle) || node.store.log.status().stage != AofStage::On;
                 if !(node.store.is_unloaded() && needs_data) {
                     break held;
                 }
@@ -55,7 +54,7 @@ impl DutyKeeper {
         let held = &mut held;
         match (group, duty) {
             (Some(group), Duty::Lead { epoch, members, is_unanimous, successor }) => {
-                if !node.store.commitment.leads(MemberClaim { group, epoch, node: id }) {
+                if !node.store.log.progress().leads(MemberClaim { group, epoch, node: id }) {
                     planted!(PromotionEmpties, {
                         let shards = simurgh_storage::Shard::all(&node.store.layout);
                         held.send(simurgh_store::shard::ShardMessage::Replace(shards));
@@ -81,7 +80,7 @@ impl DutyKeeper {
                 stop_writing(node, held, RoleEvent::GroupWaits, None);
                 redirect_waits(node);
                 // It may have been removed, and then its copy would grow older for ever.
-                node.store.commitment.doubt_copy();
+                node.store.log.tell(LogEvent::CopyDoubted);
             }
         }
     }
@@ -102,11 +101,12 @@ impl DutyKeeper {
 
     /// Reports the log's end once a restart would find it. The log stands still, because the node neither leads nor follows.
     fn promise(&mut self, node: &Arc<Node>, id: NodeId, epoch: u64) {
-        let head = node.store.stream.marked_head();
+        let head = node.store.log.stream().marked_head;
         let position = head.map_or(0, |head| head.file_position);
-        node.store.log.sync_soon(CORE, position);
+        node.store.log.want(CORE, Wish::MarkSynced(position));
         let is_synced = move |node: &Node| {
-            let is_synced = node.store.log.synced() >= position && node.store.log.stage().is_as_promised();
+            let is_synced =
+                node.store.log.kept(Promise::Synced) >= position && node.store.log.status().stage.is_as_promised();
             if is_synced {
                 sim_hooks::report_fact(|| GroupFact::Promised { node: id, epoch });
             }
@@ -119,11 +119,10 @@ impl DutyKeeper {
     /// Holds writes back, and reports when the successor and a majority have them all.
     fn hand_over(&mut self, node: &Arc<Node>, epoch: u64, successor: NodeId) {
         node.store.pause.raise_fence(WriteFence::Switchover);
-        if let Some(head) = node.store.stream.marked_head() {
-            node.store.commitment.hurry(&node.store.log, CORE, head.file_position);
+        if let Some(head) = node.store.log.stream().marked_head {
+            node.store.log.want(CORE, Wish::SyncedByAll(head.file_position));
         }
-        let is_level =
-            move |node: &Node| node.store.commitment.is_level_with(successor, node.store.stream.head().offset);
+        let is_level = move |node: &Node| node.store.log.is_level_with(successor, node.store.log.head().offset);
         self.report_when(node, is_level, GroupEvent::SuccessorCaughtUp { epoch });
     }
 }
@@ -142,31 +141,30 @@ fn lead(
     #[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
     store.replication.claim_epoch(None);
     change_role(node, held, RoleEvent::GroupLeads);
-    let after = store.stream.head().place();
-    let (start, first) = store.stream.begin_epoch(&store.log, group, epoch);
+    let after = store.log.head().place();
+    let (start, first) = store.log.begin_epoch(group, epoch);
     let config = &node.configuration.current().config;
     sim_hooks::report_fact(|| GroupFact::EpochBegun { node: id, members: members.clone(), is_unanimous, start, after });
-    store
-        .commitment
-        .lead(start, Quorum::new(id, members, first.offset, first.file_position).unanimous_if(is_unanimous));
-    store.log.set_group_durability(config);
-    store.commitment.want_committed(&store.log, CORE, first.file_position);
+    let quorum = Quorum::new(id, members, first.offset, first.file_position).unanimous_if(is_unanimous);
+    store.log.tell(LogEvent::Led { start, quorum: Box::new(quorum) });
+    store.log.tell(LogEvent::durability_of(config));
+    store.log.want(CORE, Wish::Committed(first.file_position));
     tracing::info!("This node is the primary of its group in epoch {epoch}. Members: {}", members.len());
 }
 
 /// Ends the node's own writes and its link. With a `claim`, a new link follows.
 fn stop_writing(node: &Node, held: &AllShards<'_>, event: RoleEvent, claim: Option<MemberClaim>) {
     let store = &node.store;
-    if store.commitment.led().is_some() {
+    if store.log.progress().led.is_some() {
         let closes = if store.layout.hasher.is_for_cluster() { "" } else { ", and closes its clients" };
         tracing::warn!("This node is no longer the primary of its group{closes}");
     }
-    store.commitment.resign();
-    store.commitment.doubt_log_end(store.stream.has_backlog());
+    store.log.tell(LogEvent::Resigned);
+    store.log.tell(LogEvent::EndDoubted { has_log: store.log.has_backlog() });
     #[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
     store.replication.claim_epoch(claim);
     change_role(node, held, event);
-    store.stream.begin_relay();
+    store.log.tell_stream(StreamEvent::RelayBegun);
     doubt_open_writes(store);
     store.pause.set_lease(None);
     store.pause.lift_fence(WriteFence::Unconfirmed);
@@ -175,8 +173,8 @@ fn stop_writing(node: &Node, held: &AllShards<'_>, event: RoleEvent, claim: Opti
 
 /// Refuses reads if the copy has uncommitted writes, because they would wait until there is a primary again.
 pub(crate) fn doubt_open_writes(store: &Store) {
-    if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
-        store.commitment.doubt_copy();
+    if store.log.head().file_position > store.log.kept(Promise::Quorum) {
+        store.log.tell(LogEvent::CopyDoubted);
     }
 }
 

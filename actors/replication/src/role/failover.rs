@@ -19,7 +19,7 @@ pub(super) async fn advance_failover(node: &Node) {
     match caught_up(&node.store, &order).map(RoleEvent::TargetReady).or(is_late.then_some(RoleEvent::FailoverTimedOut))
     {
         Some(event) => change_role(node, &held, event),
-        None => node.store.request_acks(node.store.stream.head().last_write),
+        None => node.store.request_acks(node.store.log.head().last_write),
     }
 }
 
@@ -35,7 +35,7 @@ pub(super) async fn watch_failover(node: Arc<Node>, order: FailoverOrder) {
 
 /// A replica that may take over, and has the whole stream.
 fn caught_up(store: &Store, order: &FailoverOrder) -> Option<HostPort> {
-    let offset = store.stream.head().offset;
+    let offset = store.log.head().offset;
     let peers = store.replication.peers();
     peers
         .complete()

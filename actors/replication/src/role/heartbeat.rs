@@ -1,6 +1,7 @@
 //! A primary's timers: PINGs for replicas, and the lifetime of the backlog.
 
 use simurgh_kernel::time;
+use simurgh_log::StreamEvent;
 use simurgh_node::Node;
 use simurgh_store::stream::peers::seconds_since;
 use std::time::Duration;
@@ -17,26 +18,29 @@ impl Heartbeat {
     /// Does what is due. Returns when to call again, unless the stream has no backlog.
     pub fn beat(&mut self, node: &Node) -> Option<Duration> {
         let store = &node.store;
-        if !store.stream.has_backlog() {
+        if !store.log.has_backlog() {
             self.pinged_ns = None;
             return None;
         }
         store.pause.check_lease();
-        store.files.index_end(&store.log, &store.stream);
+        store.files.index_end(&store.log);
         let (live, peers) = (node.configuration.current(), store.replication.peers());
         let config = &live.config.replication;
         if peers.replicas.is_empty() {
             self.pinged_ns = None;
             // The id of a group's epoch must stay.
-            let seconds = if store.commitment.is_in_group() { 0 } else { config.backlog_seconds };
-            if seconds > 0 && seconds_since(peers.alone_since_ns) >= seconds && store.stream.free_backlog() {
-                tracing::info!("Replication backlog freed after {seconds} seconds without replicas");
+            let seconds = if store.log.status().is_in_group { 0 } else { config.backlog_seconds };
+            if seconds > 0 && seconds_since(peers.alone_since_ns) >= seconds {
+                store.log.tell_stream(StreamEvent::BacklogUnused);
+                if !store.log.has_backlog() {
+                    tracing::info!("Replication backlog freed after {seconds} seconds without replicas");
+                }
             }
         } else if seconds_since(*self.pinged_ns.get_or_insert_with(time::monotonic_ns)) >= config.ping_seconds
             && !store.pause.is_fenced()
         {
             self.pinged_ns = Some(time::monotonic_ns());
-            store.stream.append_transient(&store.log, None, &[b"PING"]);
+            store.log.append_transient(None, &[b"PING"]);
         }
         Some(TICK)
     }

@@ -17,7 +17,7 @@ pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
     let mut has_closed = false;
     let timeout_ms = node.configuration.current().config.group_timeout_ms;
     // The script that has cost this node its role must not be answered if it ends now.
-    let is_overdue = node.scripting.running.is_busy() && !store.log.waits_for_quorum();
+    let is_overdue = node.scripting.running.is_busy() && !store.log.status().waits_for_quorum;
     let mut patience_ms = if is_overdue { 0 } else { timeout_ms };
     loop {
         let patience = Duration::from_millis(std::mem::replace(&mut patience_ms, timeout_ms));
@@ -27,7 +27,7 @@ pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
             }
             return held;
         }
-        let led = store.commitment.led().map(|start| start.epoch);
+        let led = store.log.progress().led.map(|start| start.epoch);
         let own_epoch = led.or(store.replication.peers().member.map(|claim| claim.epoch));
         let Some(view) = node.group.view().filter(|view| Some(view.epoch) != own_epoch) else { continue };
         if led.is_some() {

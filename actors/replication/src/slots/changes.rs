@@ -2,13 +2,13 @@
 
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::migration::SlotFilter;
+use simurgh_log::{Sources, StreamReader, SubscriptionEnd};
 use simurgh_node::Node;
-use simurgh_store::stream::{StreamSubscription, SubscriptionEnd};
 use std::task::{Poll, Waker};
 
 pub(super) struct SlotChanges<'a> {
     node: &'a Node,
-    subscription: StreamSubscription<'a>,
+    reader: StreamReader<'a>,
     /// How far the stream has been read.
     offset: u64,
     filter: SlotFilter,
@@ -19,25 +19,26 @@ pub(super) struct SlotChanges<'a> {
 impl<'a> SlotChanges<'a> {
     /// All shards are held.
     pub fn begin(node: &'a Node, slots: SlotSet) -> Self {
-        let subscription = node.store.stream.subscribe_at_cut(&node.store.log, true);
-        let offset = subscription.head.offset;
-        Self { node, offset, subscription, filter: SlotFilter::new(slots), collected: Vec::new() }
+        let reader = node.store.log.read_after_snapshot(true);
+        let offset = reader.head.offset;
+        Self { node, offset, reader, filter: SlotFilter::new(slots), collected: Vec::new() }
     }
 
     /// Reads the stream up to where it ends now.
     pub fn collect(&mut self) -> Result<(), String> {
-        let (stream, mut bytes) = (&self.node.store.stream, Vec::new());
-        let end = stream.head().offset;
+        let log = &self.node.store.log;
+        let mut bytes = Vec::new();
+        let end = log.head().offset;
         while self.offset < end {
-            match self.subscription.poll_read(Waker::noop(), &mut bytes) {
+            match self.reader.poll_read(Waker::noop(), &mut bytes) {
                 Poll::Ready(Ok(_)) => {
                     self.offset += bytes.len() as u64;
                     self.filter.pass(&bytes, &mut self.collected)?;
                 }
                 // A change of members begins an epoch, and the stream goes on under another id.
                 Poll::Ready(Err(SubscriptionEnd::NewHistory)) => {
-                    let again = stream.subscribe(&self.subscription.head.lineage.id, self.offset, true);
-                    self.subscription =
+                    let again = log.read_from(&self.reader.head.lineage.id, self.offset, true, Sources::Memory);
+                    self.reader =
                         again.ok_or("the group has changed its members, and repl-backlog-size was too small")?;
                 }
                 Poll::Ready(Err(SubscriptionEnd::TooSlow)) => return Err(too_slow()),

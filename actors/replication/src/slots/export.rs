@@ -124,7 +124,7 @@ impl Export<'_> {
             }
             last_slot::check_migrations(self.node, &mut held)?;
             let changes = SlotChanges::begin(self.node, slots.clone());
-            let (target, head) = (SnapshotTarget::Links(vec![sender.clone()]), store.stream.head());
+            let (target, head) = (SnapshotTarget::Links(vec![sender.clone()]), store.log.head());
             let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: Some(slots.clone()) };
             if let Some(begun) = store.begin_transfer(&mut held, transfer) {
                 let keys = held.keys_in(&slots);

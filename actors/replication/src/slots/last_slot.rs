@@ -31,7 +31,7 @@ pub(super) fn follow(node: &Arc<Node>, shards: &mut AllShards<'_>, before: &Rout
     let (map, own) = (&now.assignment.map, now.assignment.group);
     let is_done = now.group().is_some_and(|group| group.slots.is_empty() && group.open.is_empty())
         && map.running_migrations().all(|(_, migration)| migration.to != own);
-    let Some(start) = node.store.commitment.led().filter(|start| start.group == own && is_done && is_allowed(node))
+    let Some(start) = node.store.log.progress().led.filter(|start| start.group == own && is_done && is_allowed(node))
     else {
         return;
     };

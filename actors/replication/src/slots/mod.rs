@@ -110,7 +110,7 @@ fn hidden_slots(SlotAssignment { map, group, .. }: &SlotAssignment) -> SlotSet {
 }
 
 fn report_fact(node: &Node) {
-    if let Some((start, routes)) = node.store.commitment.led().zip(node.slots.routes()) {
+    if let Some((start, routes)) = node.store.log.progress().led.zip(node.slots.routes()) {
         sim_hooks::report_fact(|| GroupFact::Serves {
             epoch: start.epoch,
             group: start.group,

@@ -7,6 +7,7 @@ use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{MapChange, Order};
 use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_kernel::{core, time};
+use simurgh_log::{Promise, Wish};
 use simurgh_node::Node;
 use simurgh_protocol::rarely;
 use simurgh_storage::slot_for;
@@ -14,7 +15,6 @@ use simurgh_store::facts::Purged;
 use simurgh_store::news::Topic;
 use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::contents::{Purge, PurgeWarrant};
-use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ struct Due {
 }
 
 fn due(node: &Node) -> Option<Due> {
-    let (routes, start) = node.slots.routes().zip(node.store.commitment.led())?;
+    let (routes, start) = node.slots.routes().zip(node.store.log.progress().led)?;
     let leftovers = &routes.group().filter(|_| routes.assignment.group == start.group)?.leftovers;
     let view = node.group.view().filter(|_| !leftovers.is_empty())?;
     let spared = view.orphaned(leftovers).union(&leftovers.intersection(&node.slots.strays()));
@@ -75,7 +75,7 @@ pub(super) async fn run(node: Arc<Node>) {
 /// Returns `None` if the epoch ends before the deletions are committed, or the proof that the keys are elsewhere.
 async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     let store = &node.store;
-    let leads = || store.commitment.led().filter(|start| start.epoch == epoch).map(drop);
+    let leads = || store.log.progress().led.filter(|start| start.epoch == epoch).map(drop);
     let warrant = Warrant { node, slots, epoch };
     for index in 0..store.layout.shards {
         let own = slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
@@ -94,10 +94,10 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
         }
     }
     rarely!(PurgeInterrupted, return None);
-    let position = store.stream.head().file_position;
-    store.commitment.want_committed(&store.log, CORE, position);
+    let position = store.log.head().file_position;
+    store.log.want(CORE, Wish::Committed(position));
     // Until the epoch itself is committed, a member with a longer log can win an election and bring such keys back.
-    let is_committed = || store.commitment.committed().is_some() && store.log.kept(Promise::Quorum) >= position;
+    let is_committed = || store.log.progress().committed.is_some() && store.log.kept(Promise::Quorum) >= position;
     store.news.until(Topic::Log, || leads().is_none() || is_committed()).await;
     leads().inspect(|()| report_fact(|| Purged { epoch, position }))
 }

@@ -148,7 +148,7 @@ pub fn fingerprint(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shar
 type Followed = (GroupId, u64, u64);
 
 fn to_follow(node: &Node) -> Option<Followed> {
-    let epoch = node.store.commitment.led().filter(|_| !node.store.replication.is_replica())?.epoch;
+    let epoch = node.store.log.progress().led.filter(|_| !node.store.replication.is_replica())?.epoch;
     node.group.view()?.map.as_ref().map(|map| (map.id, map.catalog.id, epoch))
 }
 
@@ -188,7 +188,7 @@ async fn follow(node: &Node) -> bool {
     };
     let mut held = node.store.shards.suspend().await;
     if to_follow(node).is_none()
-        || node.store.log.refuses()
+        || node.store.log.status().refuses
         || node.store.shutdown.is_asked()
         || node.store.pause.is_active()
     {

@@ -1,8 +1,8 @@
 //! A client's CLIENT DURABILITY on its way to another group, whose reply must wait as long as the client's own node would.
 
 use serde::{Deserialize, Serialize};
+use simurgh_log::{DurabilityChoice, GroupChoice};
 use simurgh_node::client::Client;
-use simurgh_store::stream::log::{DurabilityChoice, GroupChoice};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A place in [`choices`], or `None` if the client has chosen nothing.

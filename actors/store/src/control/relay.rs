@@ -1,9 +1,9 @@
 //! The Pub/Sub messages that wait to be sent to other nodes of the cluster (`group/relay.rs`).
 
-use crate::stream::embargo::Embargo;
 use bytes::Bytes;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
+use simurgh_log::Embargo;
 use std::sync::Arc;
 
 /// A message, and who gets it.

@@ -8,11 +8,11 @@ use super::cut_note::CutNote;
 use super::manifest_file::AofFiles;
 use super::offline::date_of;
 use super::{AofLocation, Store};
-use crate::stream::log::AofStage;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, Notify};
 use simurgh_kernel::time;
+use simurgh_log::AofStage;
 use simurgh_protocol::config::{ConfigKey, ConfigSource};
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::seal;
@@ -113,7 +113,7 @@ impl KeptLog {
     /// The Unix time from which on the log is there. A restore of that second also needs a base or a backup from then.
     /// It is 0 while the log takes no records, or no timestamps.
     pub fn oldest_restorable_s(&self, store: &Store) -> u64 {
-        let is_restorable = store.log.stage() == AofStage::On && !self.lacks_timestamps.load(Relaxed);
+        let is_restorable = store.log.status().stage == AofStage::On && !self.lacks_timestamps.load(Relaxed);
         if is_restorable { self.oldest_s.load(Relaxed) } else { 0 }
     }
 
@@ -189,7 +189,7 @@ impl KeptLog {
         let Some((_, ManifestFile { kind: FileKind::Increment, sequence, .. })) = ManifestFile::from_name(name) else {
             return false;
         };
-        let file = KeptFile { sequence, end_offset: store.stream.head().offset, replaced_s: now_s(), bytes: 0 };
+        let file = KeptFile { sequence, end_offset: store.log.head().offset, replaced_s: now_s(), bytes: 0 };
         if !is_needed(store, file) {
             self.note_gone(store, file, None);
             return false;
@@ -315,12 +315,13 @@ fn is_needed(store: &Store, file: KeptFile) -> bool {
 fn is_lacked(store: &Store, file: KeptFile) -> bool {
     let seconds = store.configuration.current().config.replication.backlog_seconds;
     let seconds_max = if seconds == 0 { u64::MAX } else { seconds };
-    let stream = &store.stream;
-    let is_unbroken = stream.verbatim_from().map_or(!stream.is_relay(), |from| from < file.end_offset);
-    let can_serve = stream.has_backlog() && is_unbroken;
+    let log = &store.log;
+    let stream = log.stream();
+    let is_unbroken = stream.verbatim_from.map_or(!stream.is_relay, |from| from < file.end_offset);
+    let can_serve = log.has_backlog() && is_unbroken;
     let slowest_replica = store.replication.peers().slowest_offset(seconds_max);
     let slowest_member = store.replication.peers().slowest_member;
-    let slowest = slowest_member.map(|end| stream.shared_with(end)).into_iter().chain(slowest_replica).min();
+    let slowest = slowest_member.map(|end| log.shared_with(end)).into_iter().chain(slowest_replica).min();
     can_serve && now_s().saturating_sub(file.replaced_s) < seconds_max && slowest.is_some_and(|at| at < file.end_offset)
 }
 
@@ -337,7 +338,7 @@ async fn shortage(store: &Store, oldest: KeptFile, kept_bytes: u64) -> Option<&'
     if exceeds_size(store, oldest, kept_bytes) {
         return Some("the kept files exceed repl-log-size");
     }
-    let has_failed = store.log.refuses() || {
+    let has_failed = store.log.status().refuses || {
         let queue = store.snapshots.status();
         queue.saves.lacks_room || queue.rewrites.lacks_room
     };

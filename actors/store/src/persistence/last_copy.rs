@@ -68,7 +68,7 @@ impl Store {
                     return Ok(None);
                 }
                 if self.may_transfer() {
-                    let head = self.stream.head();
+                    let head = self.log.head();
                     let target = SnapshotTarget::File(temporary.clone());
                     let transfer = SyncTransfer { slots: None, target, head, dialect: RdbDialect::Default };
                     let (plan, ended) = self.begin_transfer(&mut held, transfer).ok_or(SnapshotError::Cancelled)?;

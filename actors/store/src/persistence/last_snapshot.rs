@@ -5,9 +5,9 @@
 //! again afterwards. So a crash leaves no note, and never a wrong one.
 
 use super::{Store, write_new};
-use crate::stream::log::AofStage;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
+use simurgh_log::AofStage;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
@@ -100,7 +100,7 @@ impl LastSnapshots {
         disk.rename(temporary, name).await?;
         self.0.insert(name.to_owned(), written);
         disk.sync_directory("").await?;
-        if store.engine.is_some() || store.log.stage() == AofStage::On {
+        if store.engine.is_some() || store.log.status().stage == AofStage::On {
             self.write_note(store.disk.as_ref(), name, id_in_manifest(store)).await;
         }
         Ok(())

@@ -4,12 +4,11 @@ use super::kept::KeptLog;
 use crate::facts::DiskFact;
 use crate::persistence::Store;
 use crate::persistence::recovery::{RecoveryError, append_all, disk_error, read_manifest};
-use crate::stream::ChangeStream;
-use crate::stream::log::{AofLog, AofStage};
 use simurgh_cluster::replication::{IncrementIndex, IncrementPlace};
 use simurgh_kernel::disk::{Disk, LogFile};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sim_hooks::report_fact;
+use simurgh_log::{AofStage, Log};
 use simurgh_protocol::config::Config;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use std::io;
@@ -52,16 +51,16 @@ impl AofFiles {
     }
 
     /// Notes where the append-only file ends now, for readers that want to continue the stream from there.
-    pub fn index_end(&self, log: &AofLog, stream: &ChangeStream) {
+    pub fn index_end(&self, log: &Log) {
         let place = {
             let manifest = self.manifest();
             // Before that stage, the manifest does not name the open file.
-            let manifest = manifest.as_ref().filter(|_| log.stage() == AofStage::On);
+            let manifest = manifest.as_ref().filter(|_| log.status().stage == AofStage::On);
             let sequence = manifest.and_then(|manifest| Some(manifest.increments().last()?.sequence));
             sequence.map(|sequence| IncrementPlace { sequence, byte: self.aof_size.load(Relaxed) })
         };
-        if let Some(place) = place.filter(|_| log.stage() == AofStage::On) {
-            self.index(stream.head().offset, place);
+        if let Some(place) = place.filter(|_| log.status().stage == AofStage::On) {
+            self.index(log.head().offset, place);
         }
     }
 

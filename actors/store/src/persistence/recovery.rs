@@ -10,7 +10,7 @@
 //! disk changes before all data was read, so the server that wrote a refused folder still starts on it.
 
 mod adopt;
-mod resume;
+pub mod resume;
 mod rival;
 mod unlisted;
 mod unused;
@@ -24,10 +24,10 @@ use super::manifest_file::{ManifestInstalled, announce_manifest, install_manifes
 use crate::news::Topic;
 use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions, StreamOrigin, write_error};
 use crate::persistence::{AofLocation, Store, last_snapshot, write_new};
-use crate::stream::{StreamStart, fresh_id};
 use adopt::BaseSource;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::{random, time};
+use simurgh_log::{StreamEvent, StreamStart, fresh_id};
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
@@ -120,7 +120,7 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
     }
     source.adopt(disk, &place, &mut manifest, whole).await?;
     if end.is_some_and(|end| end.has_timestamps) {
-        store.log.continue_timestamps();
+        store.log.tell_stream(StreamEvent::TimestampsFound);
     }
     let recovered = open(store, manifest.clone(), &place, LoadedEnd { sealer, end, origin }).await?;
     // This may rename the snapshot, which the next start still needs until `open` has made the manifest durable.

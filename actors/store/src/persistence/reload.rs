@@ -7,6 +7,7 @@ use crate::persistence::loading::{LoadedData, Loader, PendingDefinitions};
 use crate::persistence::recovery::{RecoveryError, disk_error, load_snapshot};
 use crate::scripting::functions::Collision;
 use crate::shard::ShardMessage;
+use simurgh_log::{Promise, StreamEvent};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name};
 use std::sync::Arc;
@@ -41,7 +42,7 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
         return Err(RecoveryError::Unloaded);
     }
     let _copy = store.memory.transient.add_copy();
-    store.stream.void_mirror();
+    store.log.tell_stream(StreamEvent::Reloaded);
     let Reload::Snapshot { saves, flushes, merges } = source else {
         let loaded = match reload_log(store).await {
             // While the shards are held, the writer adds at most its idle seal. A read may have seen only a part of that.
@@ -79,12 +80,12 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
 }
 
 async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
-    let end = store.log.end();
+    let end = store.log.stream().end;
     store.log.flush().await;
     let config = store.configuration.current();
     let (folder, prefix) = (&config.config.names.append_dir_name, &config.config.names.append_file_name);
     let path = format!("{folder}/{}", manifest_name(prefix));
-    if store.log.safe() < end || store.log.stage().lacks_base() {
+    if store.log.kept(Promise::InForce) < end || store.log.status().stage.lacks_base() {
         return Err(disk_error(folder)(std::io::Error::other("the append-only file lacks the latest writes")));
     }
     let bytes = store.disk.read(&path).await.map_err(disk_error(&path))?;

@@ -7,6 +7,7 @@ use super::{AofLocation, Store};
 use crate::shard::ShardMessage;
 use simurgh_kernel::disk::LogFile;
 use simurgh_kernel::{random, time};
+use simurgh_log::StreamEvent;
 use simurgh_protocol::config::Config;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::temporary_name;
@@ -32,7 +33,7 @@ async fn load(store: &Arc<Store>, config: &Config) -> Result<(Option<LogFile>, S
     store.loading.begin(0);
     let (file, sealer, source) = if config.append_only {
         let RecoveredAof { file, sealer, earlier_bytes, manifest, stream } = recover(store, &mut loaded).await?;
-        store.stream.resume(stream);
+        store.log.tell_stream(StreamEvent::Resumed(Box::new(stream)));
         store.files.adopt(manifest, earlier_bytes, earlier_bytes + file.length());
         discard_leftovers(store).await?;
         (Some(file), sealer, "append only file")
@@ -46,9 +47,10 @@ async fn load(store: &Arc<Store>, config: &Config) -> Result<(Option<LogFile>, S
             beside.definitions.install();
             beside.origin
         });
-        let (origin, is_in_group) = (origin.unwrap_or_default(), store.commitment.is_in_group());
-        store.stream.resume(if is_in_group { origin.after_snapshot_in_group() } else { origin.after_snapshot() });
-        (None, Sealer::new(store.stream.head().offset, random::entropy_u64()), "disk")
+        let (origin, is_in_group) = (origin.unwrap_or_default(), store.log.status().is_in_group);
+        let start = if is_in_group { origin.after_snapshot_in_group() } else { origin.after_snapshot() };
+        store.log.tell_stream(StreamEvent::Resumed(Box::new(start)));
+        (None, Sealer::new(store.log.head().offset, random::entropy_u64()), "disk")
     };
     // Removes the temporary file of an interrupted snapshot, if there is one.
     let _ = store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
@@ -58,10 +60,10 @@ async fn load(store: &Arc<Store>, config: &Config) -> Result<(Option<LogFile>, S
     let mut held = store.shards.suspend().await;
     held.send(ShardMessage::Load(loaded));
     // A backlog shows that the files come from a sync, also if the primary had no keys. A member follows its group's rules.
-    let is_new = !store.has_any_data(keys) && !store.stream.has_backlog() && !store.loading.is_member.load(Relaxed);
-    store.replication.old_data.set_absent(is_new && store.replication.is_replica() && !store.commitment.is_in_group());
+    let is_new = !store.has_any_data(keys) && !store.log.has_backlog() && !store.loading.is_member.load(Relaxed);
+    store.replication.old_data.set_absent(is_new && store.replication.is_replica() && !store.log.status().is_in_group);
     // The replicas of this primary still have the keys that expired while it was down, so the deletions join the stream.
-    if file.is_none() && store.stream.has_backlog() && !store.configuration.current().config.import_mode {
+    if file.is_none() && store.log.has_backlog() && !store.configuration.current().config.import_mode {
         let mut expired = 0;
         held.send(ShardMessage::ExpireLoaded(&mut expired));
         store.loading.keys_expired.fetch_add(expired, Relaxed);

@@ -7,12 +7,12 @@ use super::snapshotter::replay_cost::ReplayCost;
 use crate::control::pause::WriteFence;
 use crate::news::Topic;
 use crate::persistence::Store;
-use crate::stream::log::AofStage;
 use crate::stream::peers::{AttachedReplica, seconds_since};
 use simurgh_cluster::group::{FailoverRules, HANDOVER_TIMEOUTS};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
+use simurgh_log::AofStage;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::planted;
 use std::time::Duration;
@@ -74,7 +74,7 @@ impl Store {
             // Ends the wait of another stop.
             self.abort_drain();
         }
-        let is_primary_of_group = !is_now && self.commitment.led().is_some();
+        let is_primary_of_group = !is_now && self.log.progress().led.is_some();
         // A handover ends the links of plain replicas, so they come first. The group does not wait for one that is silent.
         let is_awaited =
             |replica: &AttachedReplica| !replica.is_member && seconds_since(replica.heard_ns) < SILENT_SECONDS;
@@ -100,13 +100,13 @@ impl Store {
     /// SHUTDOWN ABORT.
     async fn fence_before_handover(&self, pace: StopPace) -> bool {
         let live = self.configuration.current();
-        if !FailoverRules::of(&live.config).is_asynchronous || !self.commitment.leads_others() {
+        if !FailoverRules::of(&live.config).is_asynchronous || !self.log.progress().leads_others {
             return true;
         }
         let wait = self.replication.drain.join(live.config.replication.shutdown_seconds);
         self.pause.raise_fence(WriteFence::Shutdown);
         if pace == StopPace::Signalled {
-            self.request_acks(self.stream.head().offset);
+            self.request_acks(self.log.head().offset);
             // A successor that stopped a moment later would have writes that this node lacks, and the group could not start without it.
             let _ = time::timeout(SIGNAL_SPREAD, self.news.until(Topic::Replicas, || wait.is_aborted())).await;
         }
@@ -115,12 +115,12 @@ impl Store {
 
     /// The primary of a group finds a successor first, so that no client waits for its last snapshot.
     async fn hand_over(&self) {
-        if !self.scripting.running.is_busy() && !self.log.refuses() {
+        if !self.scripting.running.is_busy() && !self.log.status().refuses {
             let patience =
                 Duration::from_millis(HANDOVER_TIMEOUTS * self.configuration.current().config.group_timeout_ms);
-            self.shutdown.departure.until_allowed(&self.commitment.changed, patience).await;
+            self.shutdown.departure.until_allowed(&self.log.wakes_group, patience).await;
         }
-        if self.commitment.led().is_none() {
+        if self.log.progress().led.is_none() {
             // The writes that have waited are redirected.
             self.pause.lift_fence(WriteFence::Shutdown);
         }
@@ -139,7 +139,7 @@ impl Store {
         let _ = time::timeout(Duration::from_secs(1), self.shards.until_requests_end()).await;
         if self.has_lagging_replica(&counts) {
             tracing::info!("Waiting for replicas before shutting down");
-            self.request_acks(self.stream.head().offset);
+            self.request_acks(self.log.head().offset);
         }
         let is_over = || wait.is_aborted() || !self.has_lagging_replica(&counts) || self.shutdown.is_asked();
         let patience = Duration::from_millis(wait.remaining_ms().unsigned_abs());
@@ -161,7 +161,7 @@ impl Store {
     }
 
     fn has_lagging_replica(&self, counts: impl Fn(&AttachedReplica) -> bool) -> bool {
-        let offset = self.stream.head().offset;
+        let offset = self.log.head().offset;
         let peers = self.replication.peers();
         peers.online().any(|replica| counts(replica) && replica.acknowledges && replica.applied < offset)
     }
@@ -183,7 +183,7 @@ impl Store {
         }
         let is_saved = match &self.engine {
             _ if !saves => true,
-            Some(_) if self.may_have_open_end() && self.log.stage() == AofStage::On => true,
+            Some(_) if self.may_have_open_end() && self.log.status().stage == AofStage::On => true,
             Some(_) => self.checkpoint_before_stop().await,
             None => self.save_before_stop().await,
         };
@@ -219,7 +219,7 @@ impl Store {
     /// Spares the next start a slow replay. The log has all data, so the stop goes on whatever the outcome.
     async fn rewrite_before_stop(&self) {
         let cost = ReplayCost::of(self);
-        let is_possible = !self.may_have_open_end() && !self.log.refuses() && !self.has_data_only_in_files();
+        let is_possible = !self.may_have_open_end() && !self.log.status().refuses && !self.has_data_only_in_files();
         if !cost.is_high_at_stop() || !is_possible || self.scripting.running.is_busy() {
             return;
         }
@@ -238,8 +238,8 @@ impl Store {
 
     /// Whether the group may not keep the end of this node's log. A checkpoint of that end would cost a full sync.
     fn may_have_open_end(&self) -> bool {
-        let is_committed = self.commitment.committed().is_some_and(|end| end.offset >= self.stream.head().offset);
-        self.commitment.may_be_cut() || (self.commitment.led().is_some() && self.stream.has_backlog() && !is_committed)
+        let is_committed = self.log.progress().committed.is_some_and(|end| end.offset >= self.log.head().offset);
+        self.log.status().may_be_cut || (self.log.progress().led.is_some() && self.log.has_backlog() && !is_committed)
     }
 
     /// With a storage engine: holds back writes and makes a checkpoint. If that fails and nothing else keeps the writes, they go on
@@ -248,7 +248,7 @@ impl Store {
         let _quiet = self.snapshots.quiesce().await;
         self.pause.raise_fence(WriteFence::FinalSnapshot);
         // A checkpoint first waits for the log's last records, for as long as the disk refuses them.
-        let is_held_up = || self.log.refuses() && !self.log.is_stalled();
+        let is_held_up = || self.log.status().refuses && !self.log.status().is_stalled;
         let held_up_for_long = async {
             loop {
                 self.news.until(Topic::State, is_held_up).await;
@@ -261,8 +261,10 @@ impl Store {
         let outcome = unless(held_up_for_long, self.checkpoint()).await;
         let is_kept = match outcome {
             // A full sync that has ended meanwhile cancels the checkpoint, and begins another log.
-            Some(false) if self.log.stage().lacks_base() && !self.log.is_stalled() => self.finish_base().await,
-            Some(is_stored) => is_stored || self.log.stage() == AofStage::On,
+            Some(false) if self.log.status().stage.lacks_base() && !self.log.status().is_stalled => {
+                self.finish_base().await
+            }
+            Some(is_stored) => is_stored || self.log.status().stage == AofStage::On,
             None => false,
         };
         if !is_kept && !self.shutdown.is_asked() {
@@ -276,7 +278,7 @@ impl Store {
 
     async fn base_before_stop(&self) -> bool {
         // After a sync on a full disk the old files hold all but the last writes, so the stop is not refused.
-        if !self.log.stage().lacks_base() || self.log.is_stalled() {
+        if !self.log.status().stage.lacks_base() || self.log.status().is_stalled {
             return true;
         }
         planted!(StopWithoutBase, return true);
@@ -284,7 +286,7 @@ impl Store {
         let folder = AofLocation::of(self).folder;
         tracing::info!("Finishing the first base of the append-only file in {folder} before exiting");
         // A member has acknowledged nothing beyond its old files.
-        let is_finished = self.finish_base().await || (self.commitment.is_in_group() && self.awaits_base());
+        let is_finished = self.finish_base().await || (self.log.status().is_in_group && self.awaits_base());
         if !is_finished {
             tracing::error!(
                 "Not exiting: the append-only file in {folder} has no base, so the data would be lost. Fix the error above, \

@@ -19,14 +19,12 @@ use crate::shard::context::ShardContext;
 use crate::shard::{ShardMailbox, ShardMessage};
 use crate::stats::Stats;
 use crate::stats::allocator::Allocator;
-use crate::stream::commitment::Commitment;
-use crate::stream::log::{AofLog, FsyncMode};
 use crate::stream::peers::Replication;
-use crate::stream::{BacklogLimits, ChangeStream};
 use simurgh_kernel::actor::{ServiceFigures, Supervisor};
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::queued_lock::Tuning;
 use simurgh_kernel::{core, random, time};
+use simurgh_log::{BacklogLimits, Log};
 use simurgh_protocol::SHARDS_MAX;
 use simurgh_protocol::config::{Config, ConfigValues};
 use simurgh_protocol::knobs::Knob;
@@ -53,10 +51,8 @@ pub struct Store {
     pub layout: Layout,
     hash_seed: u64,
     pub memory: Arc<Gauge>,
-    pub stream: ChangeStream,
-    pub log: AofLog,
+    pub log: Arc<Log>,
     pub replication: Arc<Replication>,
-    pub commitment: Commitment,
     /// The data folder.
     pub disk: Arc<dyn Disk>,
     /// `None` if all data is in memory.
@@ -92,10 +88,10 @@ impl Store {
         let layout =
             Layout::new(shards, config.databases as usize, KeyHasher::for_mode(hash_seed, config.cluster.is_some()));
         let spins = if cores == 1 { 0 } else { core::spins_in(SPIN) };
-        let stream = ChangeStream::new(BacklogLimits::of(config), settings.renames());
         let memory = Arc::new(Gauge::new(shards, allocator));
         let stats = Arc::new(Stats::new(cores));
         let news = Arc::<News>::default();
+        let log = Arc::new(Log::new(BacklogLimits::of(config), settings.renames(), cores, news.clone()));
         let parts = ShardContext {
             layout: layout.clone(),
             reaper: Reaper::start(memory.clone(), stats.clone())?,
@@ -116,10 +112,8 @@ impl Store {
             layout,
             hash_seed,
             memory: parts.memory.clone(),
-            log: AofLog::new(&stream, cores, news.clone()),
-            stream,
+            log,
             replication: parts.replication.clone(),
-            commitment: Commitment::default(),
             disk,
             engine: None,
             files: AofFiles::default(),
@@ -203,7 +197,7 @@ impl Store {
 
     /// Whether the append-only file waits for a base, and the last try to write one has failed.
     pub fn fails_to_write_base(&self) -> bool {
-        self.log.stage().lacks_base() && self.snapshots.status().rewrites.failures > 0
+        self.log.status().stage.lacks_base() && self.snapshots.status().rewrites.failures > 0
     }
 
     /// Whether writes are refused because the last snapshot has failed.
@@ -211,17 +205,11 @@ impl Store {
         config.stop_writes_on_save_error && self.counts_on_snapshots(config) && self.snapshots.save_failed()
     }
 
-    /// Whether changes are encoded, for the append-only file or for replicas. This is switched on with all shards held.
-    #[inline]
-    pub fn records_changes(&self) -> bool {
-        self.log.mode() != FsyncMode::Off || self.stream.wants_records()
-    }
-
     /// Asks replicas to acknowledge now, unless such a request already follows `offset`.
     pub fn request_acks(&self, offset: u64) {
         let has_replicas = !self.replication.peers().replicas.is_empty();
         if has_replicas && self.replication.asked_at.fetch_max(offset + 1, Ordering::AcqRel) <= offset {
-            self.stream.append_transient(&self.log, None, &[b"REPLCONF", b"GETACK", b"*"]);
+            self.log.append_transient(None, &[b"REPLCONF", b"GETACK", b"*"]);
         }
     }
 
@@ -247,9 +235,7 @@ impl Store {
     /// The memory of known size that does not count against `maxmemory`.
     pub fn exempt_memory(&self) -> ExemptMemory {
         ExemptMemory {
-            buffer_bytes: self.log.memory()
-                + self.stream.memory()
-                + self.stream.memory_of_readers()
+            buffer_bytes: self.log.memory().total()
                 + self.memory.large_replies.bytes()
                 + self.indexes.exempt_bytes()
                 + self.scripting.engines.fixed_bytes(),
@@ -266,13 +252,13 @@ impl Store {
 
     /// Whether changes that no client has asked for must wait: during a pause, and while the disk takes no more.
     pub fn puts_off_changes(&self) -> bool {
-        self.pause.is_active() || self.log.refuses() || self.is_congested()
+        self.pause.is_active() || self.log.status().refuses || self.is_congested()
     }
 
     /// Waits until changes need not be [put off](Store::puts_off_changes), and no checkpoint is overdue.
     pub async fn until_ready_for_changes(&self) {
         self.pause.over().await;
-        self.news.until(Topic::Log, || !self.log.refuses() && !self.is_congested()).await;
+        self.news.until(Topic::Log, || !self.log.status().refuses && !self.is_congested()).await;
         self.news.until(Topic::Engine, || !self.is_engine_behind()).await;
     }
 

@@ -7,9 +7,9 @@ use super::manifest_file::current_manifest;
 use super::{AofLocation, Store};
 use crate::news::Topic;
 use crate::shard::{AllShards, ShardMessage};
-use crate::stream::log::AofStage;
 use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::{blocking, core};
+use simurgh_log::{AofStage, LogEvent, Promise, Wish};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Shard;
@@ -38,13 +38,13 @@ impl Store {
 
 /// Waits on `core` until the files hold the whole stream, which stands still. Returns false if they cannot do so now.
 pub async fn settle_files(store: &Store, core: usize) -> bool {
-    let position = store.stream.marked_head().map_or_else(|| store.log.end(), |head| head.file_position);
-    store.log.sync_soon(core, position);
+    let position = store.log.stream().marked_head.map_or_else(|| store.log.stream().end, |head| head.file_position);
+    store.log.want(core, Wish::MarkSynced(position));
     loop {
         let progress = store.news.next(Topic::Log);
         // The position is read first: it also moves while there is no file.
-        let is_synced = store.log.synced() >= position;
-        if store.log.stage() != AofStage::On || store.log.refuses() {
+        let is_synced = store.log.kept(Promise::Synced) >= position;
+        if store.log.status().stage != AofStage::On || store.log.status().refuses {
             return false;
         }
         if is_synced {
@@ -58,11 +58,11 @@ pub async fn settle_files(store: &Store, core: usize) -> bool {
 pub fn unload(store: &Store, held: &mut AllShards<'_>) {
     // The length is read first: it becomes 0 once the file is given up.
     store.files.unloaded_size.store(store.files.aof_size.load(Acquire), Relaxed);
-    if store.log.stage() != AofStage::On {
+    if store.log.status().stage != AofStage::On {
         return;
     }
     sometimes!(Unloaded);
-    store.commitment.lose_copy();
+    store.log.tell(LogEvent::CopyLost);
     store.replication.is_unloaded.store(true, Release);
     held.send(ShardMessage::Replace(Shard::all(&store.layout)));
     store.news.announce(Topic::State);
@@ -113,7 +113,7 @@ async fn search_from(
             let piece = store.disk.read_range(&path, from, window).await.map_err(disk_error(&path))?;
             match search.read(&piece) {
                 Sought::Found { byte, previous, next } => {
-                    let is_kept = |mark: StreamMark| mark.id().map(|id| store.stream.has_token(&id, mark.offset));
+                    let is_kept = |mark: StreamMark| mark.id().map(|id| store.log.has_token(&id, mark.offset));
                     let is_own = is_kept(next) == Some(true) && previous.and_then(is_kept) != Some(false);
                     return Ok(is_own.then_some(IncrementPlace { sequence: file.sequence, byte: from + byte as u64 }));
                 }

@@ -1,7 +1,6 @@
 //! Whether a full sync may replace a replica's data without a copy of it.
 
-use super::StreamHead;
-use super::ancestry::Ancestry;
+use simurgh_log::{Ancestry, StreamHead};
 use simurgh_storage::lineage::ReplicationId;
 
 /// How a replica's data relates to its primary.

@@ -14,6 +14,7 @@
 //! it too if normal clients have none.
 
 use simurgh_kernel::time;
+use simurgh_log::Promise;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::output::OUTPUT_UNCOUNTED;
@@ -21,7 +22,6 @@ use simurgh_node::registry::limits::{clients_max, output_limit};
 use simurgh_node::registry::line::line;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::ContainerMemory;
-use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

@@ -175,7 +175,7 @@ impl Connection {
     pub(super) fn poll_throttle(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let pending = &mut self.client.as_mut().expect("the caller has looked").pending;
         let is_blocked = pending.blocked.is_some();
-        pending.throttled.take_if(|wait| is_blocked || wait.is_over(&self.node.store.stream.throttle));
+        pending.throttled.take_if(|wait| is_blocked || wait.is_over(&self.node.store.log.throttle));
         if pending.throttled.is_some() { self.poll_again_soon(cx) } else { Poll::Ready(()) }
     }
 
@@ -223,7 +223,7 @@ impl Connection {
             // While the disk takes no writes, replies may wait for ever, and clients that give up must not pile up.
             Poll::Ready(Ok(0))
                 if (client.reply.waiting() > 0 || Pin::new(&mut self.stream).poll_flush(cx).is_pending())
-                    && !self.node.store.log.refuses() =>
+                    && !self.node.store.log.status().refuses =>
             {
                 self.at_end = true;
                 Poll::Ready(ConnectionEvent::Resume)

@@ -5,11 +5,11 @@ use super::response::HttpResponse;
 use simurgh_cluster::group::FailoverRules;
 use simurgh_group::readiness::{absence, own_hindrance};
 use simurgh_kernel::time;
+use simurgh_log::Promise;
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::log::Promise;
 use std::sync::Weak;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -53,8 +53,8 @@ pub(super) fn readiness(server: &HttpServer, traffic: Traffic) -> HttpResponse {
 /// 200 on a primary. In a group, the members or else the voters must first confirm that it still is one.
 pub(super) async fn primary(server: &HttpServer) -> HttpResponse {
     let store = &server.node.store;
-    if store.commitment.led().is_some() && !is_confirmed_by_voters(&server.node) {
-        let round = store.commitment.ask_round(&store.log);
+    if store.log.progress().led.is_some() && !is_confirmed_by_voters(&server.node) {
+        let round = store.log.ask_round();
         let confirmed = store.news.until(Topic::Log, || store.log.kept(Promise::Confirmed) >= round);
         if time::timeout(CONFIRMATION, confirmed).await.is_err() {
             return HttpResponse::text(503, "no majority of the group confirms this primary");
@@ -84,7 +84,7 @@ pub(super) fn replica(server: &HttpServer) -> HttpResponse {
 }
 
 fn is_arbiter(node: &Node) -> bool {
-    node.store.commitment.is_in_group() && node.configuration.current().settings.on(ConfigKey::GroupArbiter)
+    node.store.log.status().is_in_group && node.configuration.current().settings.on(ConfigKey::GroupArbiter)
 }
 
 /// A failing disk stops only writes. It must not take a node out of service for readers.
@@ -104,7 +104,7 @@ pub(super) fn readiness_checks(server: &HttpServer, traffic: Traffic) -> Vec<Rea
     if traffic == Traffic::ReadsAndWrites {
         let awaits_base = !store.replication.is_replica() && store.awaits_base();
         let has_save_failed = store.is_stopped_by_failed_save(config);
-        checks.push(("aof", store.log.refuses() || awaits_base, "the append-only file takes no writes"));
+        checks.push(("aof", store.log.status().refuses || awaits_base, "the append-only file takes no writes"));
         checks.push(("snapshot", has_save_failed, "the last save failed, so writes are refused"));
         if let Some(view) = server.node.group.view() {
             let hindrance = own_hindrance(&server.node, &view);

@@ -7,6 +7,7 @@
 use super::gathering::Gathering;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::{random, sim_hooks, time};
+use simurgh_log::LogEvent;
 use simurgh_node::Node;
 use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_node::registry::shared::ClientShared;
@@ -83,11 +84,11 @@ impl Balancer {
         let mut loads = self.measure(cores);
         if sim_hooks::is_on() {
             let drawn = random::entropy_u64();
-            node.store.log.set_short_of_processors(drawn >> 62 == 0);
+            node.store.log.tell(LogEvent::ProcessorsShort(drawn >> 62 == 0));
             return move_any(node, cores.len(), drawn as usize);
         }
         let in_use = self.gathering.cores_in_use(cores, round_ns);
-        node.store.log.set_short_of_processors(self.gathering.is_short_of_processors);
+        node.store.log.tell(LogEvent::ProcessorsShort(self.gathering.is_short_of_processors));
         // An operator who has chosen a number of threads gets all of them.
         if node.configuration.current().config.threads == 0 {
             node.cores_in_use.store(in_use, Relaxed);

@@ -93,7 +93,7 @@ fn has_work_without_requests(node: &Node) -> bool {
     let (store, live) = (&node.store, node.configuration.current());
     store.loading.is_loading()
         || store.pause.is_active()
-        || ((store.stream.has_backlog() || store.replication.is_replica()) && !store.commitment.is_in_group())
+        || ((store.log.has_backlog() || store.replication.is_replica()) && !store.log.status().is_in_group)
         || store.engine.is_some()
         || (!live.prefixes.is_empty() && !live.are_prefixes_counted.load(Relaxed))
         || (1..store.memory.used() as u64).contains(&live.config.max_memory_bytes)

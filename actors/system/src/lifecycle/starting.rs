@@ -7,6 +7,7 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
 use simurgh_kernel::net::{Address, Listener};
 use simurgh_kernel::{blocking, processors, time};
+use simurgh_log::fresh_id;
 use simurgh_node::access::audit::AuditTrail;
 use simurgh_node::access::last_guard;
 use simurgh_node::access::tls::LoadedTls;
@@ -18,9 +19,7 @@ use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::{OpenedEngine, checkpointer};
 use simurgh_store::persistence::{Store, snapshotter};
-use simurgh_store::stream::fresh_id;
-use simurgh_store::stream::log::mode_of;
-use simurgh_store::{log_writer, services};
+use simurgh_store::{log_host, services};
 use std::sync::Arc;
 
 /// A node that has its threads and no data yet.
@@ -118,10 +117,7 @@ impl StartingNode {
     pub fn run(self, (file, sealer): (Option<LogFile>, Sealer), lock: DirectoryLock) -> Running {
         let Self { node, config, cores, listeners, http_core, log_core, snapshot_core, index_core, engine_cores } =
             self;
-        node.store.log.begin_at(sealer.position());
-        node.store.log.set_mode(mode_of(&config));
-        node.store.set_timestamps(config.aof_tells_time);
-        log_writer::start(&node.store, (file, sealer), &log_core, &cores);
+        log_host::start_writer(&node.store, &config, (file, sealer), &log_core, &cores);
         if let [checkpoint_core, timer_core] = &engine_cores[..] {
             checkpointer::start(&node.store, checkpoint_core);
             timer_core.spawn(node.store.supervisor.restarting(services::COLD_TIMER, node.clone(), cold_timer::run));

@@ -4,11 +4,11 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
+use simurgh_log::{AofStage, ClosedAof};
 use simurgh_node::Node;
 use simurgh_protocol::planted;
-use simurgh_store::log_writer;
+use simurgh_store::log_host;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::log::{AofStage, ClosedAof};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ impl Running {
         if !is_forced {
             self.finish_late_base().await;
         }
-        let aof = log_writer::close(&self.node.store).await;
+        let aof = log_host::close_writer(&self.node.store).await;
         if !is_forced {
             simurgh_queries::save_hints_at_stop(&self.node.store).await;
         }
@@ -73,7 +73,7 @@ impl Running {
         self.listeners.stop();
         self.cores.iter().for_each(Core::stop);
         self.background.iter().for_each(Core::stop);
-        Stopped { is_kept, aof: aof.filter(|_| self.node.store.log.queued_bytes() == 0) }
+        Stopped { is_kept, aof: aof.filter(|_| self.node.store.log.stream().queued_bytes == 0) }
     }
 
     /// Since the stop was prepared, a client may have switched `appendonly` on, or a full disk may have failed a sync.
@@ -81,16 +81,16 @@ impl Running {
     async fn finish_late_base(&self) {
         let store = &self.node.store;
         let suspended = store.shutdown.until_script_suspended();
-        if store.log.stage().lacks_base() && unless(suspended, store.finish_base()).await.is_none() {
+        if store.log.status().stage.lacks_base() && unless(suspended, store.finish_base()).await.is_none() {
             tracing::warn!("The append-only file gets no new base, because a script is half done");
         }
     }
 
     /// Logs what the next start will find. Returns false if that is less than `appendonly` promises.
     fn report(&self) -> bool {
-        let (stage, live) = (self.node.store.log.stage(), self.node.configuration.current());
+        let (stage, live) = (self.node.store.log.status().stage, self.node.configuration.current());
         let (folder, snapshot) = (&live.config.names.append_dir_name, &live.config.names.db_file_name);
-        if self.node.store.log.is_orphaned() {
+        if self.node.store.log.status().is_orphaned {
             tracing::error!(
                 "stopped: the storage engine in {folder} is gone, so only what was saved to {snapshot} is kept"
             );

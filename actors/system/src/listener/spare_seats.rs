@@ -18,7 +18,7 @@ const REQUEST_BYTES_MAX: usize = 160;
 
 /// How many connections beyond `maxclients` may try.
 pub(super) fn count(node: &Node) -> usize {
-    let view = node.group.view().filter(|_| node.store.commitment.led().is_some());
+    let view = node.group.view().filter(|_| node.store.log.progress().led.is_some());
     let misses_member = view.is_some_and(|view| view.nodes.iter().any(|node| node.health == NodeHealth::Syncing));
     if misses_member { SEATS } else { 0 }
 }

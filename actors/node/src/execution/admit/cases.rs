@@ -48,7 +48,7 @@ impl Admission<'_> {
         cases.set(SpecialCases::METERED, session.identity.is_metered);
         cases.set(SpecialCases::QUEUING, session.transaction.is_some());
         cases.set(SpecialCases::OUT_OF_MEMORY, self.room == MemoryHeadroom::None);
-        cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.snapshots.save_failed());
+        cases.set(SpecialCases::DISK_FAILING, store.log.status().refuses || store.snapshots.save_failed());
         cases.set(SpecialCases::ROLE, has_role_rules(session));
         cases.set(SpecialCases::SUBSCRIBED, session.is_subscriber);
         cases.set(SpecialCases::LOADING, store.loading.is_loading());

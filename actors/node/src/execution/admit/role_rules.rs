@@ -2,11 +2,10 @@
 
 use crate::client::session::Session;
 use crate::execution::admit::redirect::redirect;
+use simurgh_log::{CopyState, Promise};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, Senders};
 use simurgh_scripting::ScriptFlags;
-use simurgh_store::stream::commitment::CopyState;
-use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::old_data::OldData;
 
 const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write against a read only replica.");
@@ -89,8 +88,8 @@ fn uses_data(command: Command) -> bool {
 /// Whether this node's data is good enough for the client. Only a replica in a group has doubts.
 pub(super) fn may_see_copy(session: &Session) -> bool {
     let store = &session.node.store;
-    !(store.commitment.is_in_group() && store.replication.is_replica())
-        || match store.commitment.copy() {
+    !(store.log.status().is_in_group && store.replication.is_replica())
+        || match store.log.status().copy {
             CopyState::Unknown => false,
             CopyState::Doubtful => session.promise() < Some(Promise::Quorum),
             CopyState::Current => true,

@@ -282,7 +282,7 @@ impl<'a> Router<'a> {
         let session = self.session;
         // The copy is that of another group from CLUSTER REPLICATE until the full sync.
         let has_own_copy =
-            || session.node.store.stream.head().place().is_some_and(|it| it.group == routes.assignment.group);
+            || session.node.store.log.head().place().is_some_and(|it| it.group == routes.assignment.group);
         if self.is_primary() {
             Standing::Primary
         } else if session.shared.reads_on_replica()

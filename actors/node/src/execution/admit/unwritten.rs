@@ -4,6 +4,7 @@
 //! shows no key.
 
 use crate::client::session::Session;
+use simurgh_log::UnwrittenQuestion;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, ShardNeed};
 use simurgh_protocol::{Args, CommandError};
 
@@ -16,20 +17,20 @@ pub(crate) fn is_spared(session: &Session, command: Command, args: &Args<'_>) ->
     match command {
         // A plug-in reads values without commands.
         Command::Plugin(_) => false,
-        Command::Data(_) => log.spares_command(promise, command, args),
+        Command::Data(_) => log.ask_unwritten(promise, UnwrittenQuestion::SparesCommand(command, *args)),
         Command::Connection(_) | Command::Server(_) if command.has(CommandTraits::RUNS_SCRIPT) => {
-            log.spares_definitions(promise)
+            log.ask_unwritten(promise, UnwrittenQuestion::SparesDefinitions)
         }
         Command::Connection(_) | Command::Server(_) if command.has(CommandTraits::REVEALS_FUNCTIONS) => {
-            log.spares_definitions(promise)
+            log.ask_unwritten(promise, UnwrittenQuestion::SparesDefinitions)
         }
-        Command::EXEC => log.spares_definitions(promise),
+        Command::EXEC => log.ask_unwritten(promise, UnwrittenQuestion::SparesDefinitions),
         // An operator needs these most when the disk is full.
         Command::Connection(_) | Command::Server(_) => {
             spec.shards == ShardNeed::None
                 || spec.flags.contains(CommandFlags::ADMIN)
                 || command.has(CommandTraits::REPORTS_FIGURES)
-                || log.spares_command(promise, command, args)
+                || log.ask_unwritten(promise, UnwrittenQuestion::SparesCommand(command, *args))
         }
     }
 }
@@ -45,7 +46,9 @@ pub(super) fn check_read(session: &Session, command: Command, args: &Args<'_>) -
         && flags.contains(CommandFlags::READONLY)
         && !flags.contains(CommandFlags::ADMIN);
     if is_lone_read
-        && session.promise().is_some_and(|promise| log.bars_read(promise, command, args))
+        && session
+            .promise()
+            .is_some_and(|promise| log.ask_unwritten(promise, UnwrittenQuestion::BarsRead(command, *args)))
         && !is_spared(session, command, args)
         && let Some(why) = log.refusal()
     {

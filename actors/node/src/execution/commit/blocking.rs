@@ -27,6 +27,7 @@ use crate::execution::request_size::encoded_bytes;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
 use simurgh_kernel::{sim_hooks, time};
+use simurgh_log::Promise;
 use simurgh_protocol::acl::Denial;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
 use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
@@ -34,7 +35,6 @@ use simurgh_storage::blocking::{Awaits, BlockRequest, Waiter, WaiterSession, Wai
 use simurgh_storage::{Shard, Shards, WaitCursor};
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::shard::placement::place;
-use simurgh_store::stream::log::Promise;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

@@ -16,11 +16,11 @@ use crate::client::session::Asking;
 use crate::client::state::{HoldState, MemoryHeadroom, RunsOn};
 use crate::execution::commit::flush::{FLUSHALL, end_flush_request};
 use simurgh_kernel::time;
+use simurgh_log::FsyncMode;
 use simurgh_protocol::command::{Command, Lookup, Origin};
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_storage::Effects;
 use simurgh_store::shard::hold::ShardHold;
-use simurgh_store::stream::log::FsyncMode;
 
 impl Client {
     /// The client has got its shards, perhaps after a long time in a queue.
@@ -30,7 +30,7 @@ impl Client {
         self.node.prepare_effects(&mut self.effects);
         if self.session.rules.is_relayed {
             // Only the append-only file needs the records.
-            self.effects.recording = self.node.store.log.mode() != FsyncMode::Off;
+            self.effects.recording = self.node.store.log.status().mode != FsyncMode::Off;
         }
         self.choose_expiry();
         self.batch.keep_time(time::ticks());

@@ -14,7 +14,7 @@ impl Node {
     /// Notes the expiry of each key that the records of a local write have changed.
     #[cold]
     pub(super) fn note_local_writes(&self, effects: &Effects, shards: &mut (impl Shards + ?Sized)) {
-        if !self.store.stream.is_relay() {
+        if !self.store.log.stream().is_relay {
             return;
         }
         let mut ranges = Vec::new();

@@ -26,6 +26,7 @@ use crate::node::Node;
 use crate::observers::pubsub::Publisher;
 use crate::observers::{Author, Heard, NO_CLIENT};
 use simurgh_kernel::time;
+use simurgh_log::{Embargo, Promise};
 use simurgh_protocol::command::{Categories, Command, Origin};
 use simurgh_protocol::{ShardSet, planted, sometimes};
 use simurgh_storage::{Effects, Shards};
@@ -33,8 +34,6 @@ use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::shard::context::Committer;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
-use simurgh_store::stream::embargo::Embargo;
-use simurgh_store::stream::log::Promise;
 use std::num::NonZeroU64;
 
 impl Node {
@@ -55,7 +54,7 @@ impl Node {
         if !effects.has_records() {
             return None;
         }
-        let position = self.store.stream.append(&self.store.log, core, effects, now_ms);
+        let position = self.store.log.append(core, effects, now_ms);
         if self.store.replication.is_replica() {
             self.note_local_writes(effects, shards);
         }
@@ -76,7 +75,7 @@ impl Node {
     /// Tells storage which effects have a receiver. A shard must be held: recording is switched on with all shards held.
     #[inline]
     pub(crate) fn prepare_effects(&self, effects: &mut Effects) {
-        effects.recording = self.store.records_changes();
+        effects.recording = self.store.log.records_changes();
         effects.watching = self.observers.tracking.is_active();
     }
 }
@@ -184,8 +183,7 @@ impl Client {
     /// Commits a batch from the primary, with all shards held. The stream gets `raw`, and the append-only file the effects.
     pub(super) fn commit_relayed(&mut self, held: &mut ShardHold<'_>, raw: &[u8]) {
         let (store, relayed) = (&self.node.store, (raw, self.session.database));
-        let position =
-            store.stream.append_raw(&store.log, self.shared.core(), &self.effects, self.batch.now_ms, relayed);
+        let position = store.log.append_relayed(self.shared.core(), &self.effects, self.batch.now_ms, relayed);
         self.effects.clear();
         for index in held.set().iter() {
             held.get(index).log_position = position;
@@ -198,7 +196,7 @@ impl Client {
     /// primary it would force a full sync.
     pub fn commit_message(&mut self, words: &[&[u8]; 3], shards: &dyn Shards) {
         let store = &self.node.store;
-        if !store.stream.has_backlog() || store.replication.is_replica() || words[1] == b"__sentinel__:hello" {
+        if !store.log.has_backlog() || store.replication.is_replica() || words[1] == b"__sentinel__:hello" {
             return;
         }
         // A message keeps its place among uncommitted writes. As a first record it must not let writes pass a failing disk.
@@ -207,7 +205,7 @@ impl Client {
         if self.effects.has_records() || (self.effects.is_in_transaction() && may_write) {
             self.effects.record(self.session.database, words);
         } else {
-            store.stream.append_transient(&store.log, Some(self.session.database), words);
+            store.log.append_transient(Some(self.session.database), words);
         }
     }
 
@@ -264,7 +262,7 @@ impl Client {
             self.session.durability.logged(position);
             // A key that merely expires under a read is no change.
             if has_written && self.pending.throttled.is_none() {
-                self.pending.throttled = self.node.store.stream.throttle.wait_after_write();
+                self.pending.throttled = self.node.store.log.throttle.wait_after_write();
             }
             planted!(LatePromise if self.session.transaction.is_none(), self.session.durability.end_next());
         }

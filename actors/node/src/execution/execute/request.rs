@@ -141,7 +141,7 @@ impl Client {
         let mut shards = if needs_all { node.locks.all() } else { placement.shards() };
         // Messages reach the replicas as one transaction only from a hold.
         let follows_others = command.has(CommandTraits::REPLICATED) && transaction.len() > 0;
-        if follows_others && (shards | transaction.shards()).is_empty() && node.store.stream.has_backlog() {
+        if follows_others && (shards | transaction.shards()).is_empty() && node.store.log.has_backlog() {
             shards.insert(0);
         }
         let may_write = transaction.may_write() || may_write(&node.scripting, command, args);

@@ -302,7 +302,7 @@ impl Client {
             if self.needs_worker(incoming, next, held) {
                 break;
             }
-            let step = if self.node.store.log.refuses() {
+            let step = if self.node.store.log.status().refuses {
                 run_beside_unwritten(self, incoming, next, &mut HeldShards(held))
             } else {
                 self.run_request(incoming, next, &mut HeldShards(held))

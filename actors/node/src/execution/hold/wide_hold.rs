@@ -19,11 +19,11 @@ use crate::execution::admit::Admission;
 use crate::execution::hold::prefetch::prefetch_shard_by_shard;
 use crate::node::Node;
 use simurgh_kernel::time;
+use simurgh_log::Promise;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{ShardSet, sometimes};
 use simurgh_store::shard::hold::ShardHold;
 use simurgh_store::shard::placement::Placement;
-use simurgh_store::stream::log::Promise;
 
 /// Smaller batches take their shards request by request.
 const REQUESTS_LEAST: usize = 4;

@@ -10,7 +10,7 @@
 use super::{Channels, PARTS, PubSub, Subscriber};
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::lock::Lock;
-use simurgh_store::stream::embargo::Embargo;
+use simurgh_log::Embargo;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 

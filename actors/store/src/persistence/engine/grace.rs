@@ -3,8 +3,8 @@
 
 use super::StorageEngine;
 use crate::persistence::Store;
-use crate::stream::log::AofStage;
 use simurgh_kernel::time;
+use simurgh_log::AofStage;
 use simurgh_protocol::knobs::Knob;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -32,7 +32,7 @@ impl StorageEngine {
             self.note_flush();
         }
         let Some(flushed_ns) = self.state.lock().flushed_ns else { return FlushGrace::NoFlush };
-        let is_logged = store.log.stage() == AofStage::On && !store.log.refuses();
+        let is_logged = store.log.status().stage == AofStage::On && !store.log.status().refuses;
         let seconds = store.configuration.current().config.engine_flush_grace_seconds;
         let is_small = seconds > 0 && self.figures.disk_bytes.load(Relaxed) <= SMALL_BYTES;
         let grace_ms = 1000 * if is_small { seconds.max(SMALL_GRACE_SECONDS) } else { seconds };
@@ -42,7 +42,7 @@ impl StorageEngine {
 
     /// Ends the grace if the disk has less room than the engine takes, because the flush may be meant to make room.
     pub(super) fn review_grace(&self, store: &Store, free_bytes: u64) {
-        if self.state.lock().flushed_ns.is_none() || store.commitment.may_be_cut() {
+        if self.state.lock().flushed_ns.is_none() || store.log.status().may_be_cut {
             return;
         }
         if free_bytes < self.figures.disk_bytes.load(Relaxed) || self.is_disk_short() {

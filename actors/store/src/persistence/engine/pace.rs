@@ -211,7 +211,7 @@ impl StorageEngine {
             FlushGrace::Lasts => false,
             FlushGrace::Over => true,
         };
-        let is_asked = is_wanted || state.rewrite_scheduled || store.log.stage().lacks_base();
+        let is_asked = is_wanted || state.rewrite_scheduled || store.log.status().stage.lacks_base();
         let is_useful = lacks_root
             || is_needed
             || is_time
@@ -220,7 +220,7 @@ impl StorageEngine {
             || reaches(backlog, &live.config, cache, 1);
         state.checkpoint.is_none()
             && now_ms.abs_diff(state.rewrites.tried_ms) >= pause_ms
-            && (is_asked || (is_useful && !store.commitment.may_be_cut()))
+            && (is_asked || (is_useful && !store.log.status().may_be_cut))
     }
 }
 

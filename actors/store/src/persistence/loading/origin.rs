@@ -3,7 +3,7 @@
 //! A replicated stream can be continued only if no record follows its last sealed offset. It then takes a new id that continues
 //! the old one, even after an orderly stop: the folder may be an old copy, or that of a former replica.
 
-use crate::stream::{StreamStart, fresh_id};
+use simurgh_log::{StreamStart, fresh_id};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::planted;
 use simurgh_storage::aof::manifest::Manifest;

@@ -93,7 +93,7 @@ pub async fn export_engine(
     let (sender, mut pieces) = mpsc::channel(2);
     let all_keys: usize = shards.iter().map(Shard::keys).sum();
     store.shards.suspend().await.send(ShardMessage::Load(shards));
-    let (target, head) = (SnapshotTarget::Links(vec![sender]), store.stream.head());
+    let (target, head) = (SnapshotTarget::Links(vec![sender]), store.log.head());
     let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: None };
     let cut = PendingSnapshot::cut(&store, &mut store.shards.suspend().await, SnapshotJob::FullSync, Some(transfer));
     let (begun, ended) = cut.expect("no other snapshot has begun");

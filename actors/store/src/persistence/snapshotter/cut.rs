@@ -4,18 +4,15 @@ use super::{ActiveSnapshot, SnapshotJob, SnapshotOutcome, SyncTransfer};
 use crate::persistence::Store;
 use crate::shard::snapshot::SnapshotCut;
 use crate::shard::{AllShards, ShardMessage};
-use crate::stream::StreamHead;
-use crate::stream::log::{AofEvent, CONGESTED_BYTES, FsyncMode, NextIncrement, mode_of};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::{sim_hooks, time};
+use simurgh_log::{AofEvent, CONGESTED_BYTES, FsyncMode, IncrementSwitch, LogEvent, StreamHead, mode_of};
 use simurgh_search::Catalog;
 use simurgh_storage::cold::ColdExport;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-
-type IncrementSwitch = oneshot::Receiver<Result<NextIncrement, String>>;
 
 /// A snapshot that has begun: the cut is made, nothing is written.
 pub(crate) struct PendingSnapshot {
@@ -104,10 +101,9 @@ impl PendingSnapshot {
         let active = Arc::new(active);
         store.snapshots.change(|queue| queue.began(active.clone()));
         let mode = mode_of(&store.configuration.current().config);
-        let switch =
-            if active.job == SnapshotJob::Rewrite { switch_increment(store, &active.plan, mode) } else { None };
-        let position = (store.log.mode() != FsyncMode::Off).then(|| store.log.end());
-        let stream = transfer.as_ref().map_or_else(|| store.stream.head(), |it| it.head);
+        let switch = if active.job == SnapshotJob::Rewrite { store.log.cut(&active.plan, mode) } else { None };
+        let position = (store.log.status().mode != FsyncMode::Off).then(|| store.log.stream().end);
+        let stream = transfer.as_ref().map_or_else(|| store.log.head(), |it| it.head);
         let (ended, waits) = oneshot::channel();
         let is_whole = active.plan.slots.is_none();
         let sources = || store.scripting.libraries().all().map(|library| library.source.clone().into()).collect();
@@ -118,7 +114,7 @@ impl PendingSnapshot {
             catalog: if is_whole { store.indexes.index_set().catalog.clone() } else { Catalog::default() },
             position,
             stream,
-            is_replicated: store.stream.is_continuable(),
+            is_replicated: store.log.stream().is_continuable,
             transfer,
             cold: Lock::default(),
             changes: store.stats.changes.get(),
@@ -135,24 +131,11 @@ impl PendingSnapshot {
             queue.ended(&self.active, &outcome, time::wall_ms(), self.changes);
             // In the same step, so that a client that has waited for the first base finds no rewrite in progress.
             if self.active.job == SnapshotJob::Rewrite && outcome.is_ok() {
-                store.log.advance(AofEvent::BaseInstalled);
+                store.log.tell(LogEvent::File(AofEvent::BaseInstalled));
                 store.layout.replay_steps.fetch_sub(self.replay_steps, Relaxed);
             }
         });
         // BGSAVE keeps no receiver.
         let _ = self.ended.send(outcome);
     }
-}
-
-/// Makes records go on in a new increment, if `appendonly` is on.
-fn switch_increment(store: &Store, plan: &Arc<SnapshotPlan>, mode: FsyncMode) -> Option<IncrementSwitch> {
-    let starts = store.log.advance(AofEvent::Cut).lacks_base();
-    let switch = (starts || store.log.mode() != FsyncMode::Off).then(|| store.log.cut(starts, plan.clone()));
-    if starts {
-        // The offset may not have counted the changes so far.
-        store.stream.begin_file();
-        // Only after the cut: a file that lacks changes must not get the stream's current offset.
-        store.log.set_mode(mode);
-    }
-    switch
 }

@@ -5,8 +5,8 @@
 use super::SnapshotJob;
 use crate::persistence::engine::ENGINE_FOLDER;
 use crate::persistence::{AofLocation, Store};
-use crate::stream::log::AofStage;
 use simurgh_kernel::time;
+use simurgh_log::{AofStage, LogEvent};
 use std::io::ErrorKind;
 
 const LOOK_NS: u64 = 1_000_000_000;
@@ -45,7 +45,7 @@ impl DeletionWatch {
 
 /// The path of the increment that is being written, if that is gone.
 pub(in crate::persistence) async fn missing_increment(store: &Store) -> Option<String> {
-    if store.log.stage() != AofStage::On {
+    if store.log.status().stage != AofStage::On {
         return None;
     }
     let name = store.files.manifest().as_ref()?.increments().last()?.name.clone();
@@ -58,7 +58,7 @@ pub(in crate::persistence) async fn is_engine_gone(store: &Store) -> bool {
     if !store.engine.as_ref().is_some_and(|engine| engine.has_folder) {
         return false;
     }
-    if store.log.is_orphaned() {
+    if store.log.status().is_orphaned {
         return true;
     }
     let folder = AofLocation::of(store).path(ENGINE_FOLDER);
@@ -71,8 +71,8 @@ pub(in crate::persistence) async fn is_engine_gone(store: &Store) -> bool {
             "{folder} has been deleted or moved. Writes are refused, and the data is saved to a snapshot. Then restart the \
              server"
         );
-        store.log.set_orphaned();
-        store.set_log_refusal(Some(format!("{folder} has been deleted or moved")));
+        store.pause.note_log_refusal(true);
+        store.log.tell(LogEvent::Orphaned(format!("{folder} has been deleted or moved")));
         store.snapshots.schedule(SnapshotJob::Save);
     }
     is_gone

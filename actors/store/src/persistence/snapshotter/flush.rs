@@ -6,8 +6,8 @@ use super::{SnapshotJob, SnapshotMessage, keyless_snapshot};
 use crate::news::Topic;
 use crate::persistence::loading::disk_error;
 use crate::persistence::{Store, write_new};
-use crate::stream::log::AofStage;
 use simurgh_kernel::time;
+use simurgh_log::AofStage;
 use simurgh_storage::aof::manifest::temporary_name;
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ impl Store {
     #[cold]
     pub fn flushed_all(&self) -> bool {
         let has_save_points = !self.configuration.current().config.save_points.is_empty();
-        let stage = self.log.stage();
+        let stage = self.log.status().stage;
         // A restart would find the flush in no append-only file.
         let must_wait = has_save_points && (stage == AofStage::Off || stage.lacks_base());
         if let Some(engine) = &self.engine {

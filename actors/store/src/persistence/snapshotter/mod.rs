@@ -39,7 +39,6 @@ use super::{AofLocation, Store};
 use crate::news::{News, Topic};
 use crate::services;
 use crate::shard::{AllShards, ShardMailbox};
-use crate::stream::log::CONGESTED_BYTES;
 use cut::{PendingSnapshot, SnapshotEnd};
 use queue::{Circumstances, has_grown};
 use rewrite_delay::GrownLog;
@@ -48,6 +47,7 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, MutexGuard};
 use simurgh_kernel::time;
+use simurgh_log::CONGESTED_BYTES;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -139,11 +139,11 @@ fn due(store: &Store, delays_rewrite: bool) -> Option<SnapshotJob> {
         config: &store.configuration.current().config,
         now_ms: time::wall_ms(),
         changes: store.stats.changes.get(),
-        stage: store.log.stage(),
+        stage: store.log.status().stage,
         log_bytes: (store.files.bytes(), store.files.bytes_at_base()),
         has_engine: store.engine.is_some(),
-        is_in_group: store.commitment.is_in_group(),
-        may_be_cut: store.commitment.may_be_cut(),
+        is_in_group: store.log.status().is_in_group,
+        may_be_cut: store.log.status().may_be_cut,
         delays_rewrite,
         is_slow_to_replay: replay_cost::ReplayCost::of(store).is_high_while_serving(),
     };
@@ -296,6 +296,6 @@ impl Store {
 
     /// Whether a transfer may begin now. [`Topic::State`] announces a change.
     pub fn may_transfer(&self) -> bool {
-        self.snapshots.status().may_transfer(self.log.stage())
+        self.snapshots.status().may_transfer(self.log.status().stage)
     }
 }

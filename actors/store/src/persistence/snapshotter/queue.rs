@@ -3,7 +3,7 @@
 //! One snapshot runs at a time, and a checkpoint may run beside it. A stop or a reload goes first, then the base that the append-only
 //! file lacks, a scheduled rewrite, a save, and a rewrite for growth. A transfer or a command begins whenever nothing runs.
 
-use crate::stream::log::AofStage;
+use simurgh_log::AofStage;
 use simurgh_protocol::config::{Config, SavePoint};
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Whether a rewrite pays because the log is slow to replay. A megabyte of VADD takes seconds, so the log's size does not tell.
 
 use crate::persistence::Store;
-use crate::stream::log::AofStage;
+use simurgh_log::AofStage;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ impl ReplayCost {
     /// Zero unless the node rewrites its log by itself. A storage engine has checkpoints instead.
     pub fn of(store: &Store) -> Self {
         let is_automatic = store.configuration.current().config.auto_rewrite_percentage > 0;
-        if !is_automatic || store.engine.is_some() || store.log.stage() != AofStage::On {
+        if !is_automatic || store.engine.is_some() || store.log.status().stage != AofStage::On {
             return Self::default();
         }
         Self {

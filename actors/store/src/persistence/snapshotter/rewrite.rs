@@ -21,10 +21,10 @@ use crate::persistence::manifest_file::{
 };
 use crate::persistence::recovery::RecoveryError;
 use crate::persistence::{AofLocation, Store, given_up, last_snapshot};
-use crate::stream::log::{AofEvent, AofStage, NextIncrement, Promise};
 use simurgh_cluster::group::stall_ms;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
+use simurgh_log::{AofEvent, AofStage, LogEvent, NextIncrement, Promise, StreamEvent, Wish};
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::snapshot::SnapshotFormat;
@@ -46,19 +46,19 @@ pub(in crate::persistence) async fn rewrite(
     let outcome = rebase(store, &place, begun, checkpoint, &mut created).await;
     let Err(error) = &outcome else {
         forget_history(store, &place).await;
-        if store.log.stage() != AofStage::On {
+        if store.log.status().stage != AofStage::On {
             given_up::discard_spent(store, &place).await;
         }
-        if store.log.stage() == AofStage::Starting {
+        if store.log.status().stage == AofStage::Starting {
             last_snapshot::supersede(store, last_snapshot::id_in_manifest(store)).await;
         }
         return outcome;
     };
     sometimes!(RewriteCancelled if matches!(error, SnapshotError::Cancelled));
-    store.log.advance(match error {
+    store.log.tell(LogEvent::File(match error {
         SnapshotError::Cancelled => AofEvent::RewriteCancelled,
         SnapshotError::Disk { .. } | SnapshotError::Switch(_) => AofEvent::RewriteFailed,
-    });
+    }));
     for path in created {
         let _ = store.disk.unlink(&path).await;
     }
@@ -80,14 +80,14 @@ async fn switched(begun: &mut PendingSnapshot) -> Result<Option<NextIncrement>, 
 /// wait ends once they need the checkpoint.
 async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome {
     let live = store.configuration.current();
-    if store.log.stage().lacks_base() {
+    if store.log.status().stage.lacks_base() {
         return Ok(());
     }
-    store.commitment.hurry(&store.log, 0, begun.stream.file_position);
+    store.log.want(0, Wish::SyncedByAll(begun.stream.file_position));
     let holds_up_writes =
         || !live.config.waits_for_quorum && store.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config));
     let is_committed = || store.log.kept(Promise::Quorum) >= begun.stream.file_position;
-    let is_given_up = || begun.active.plan.is_cancelled() || store.commitment.may_be_cut();
+    let is_given_up = || begun.active.plan.is_cancelled() || store.log.status().may_be_cut;
     let patience = Duration::from_millis(2 * stall_ms(live.config.group_timeout_ms));
     let _ =
         time::timeout(patience, store.news.until(Topic::Log, || is_committed() || is_given_up() || holds_up_writes()))
@@ -98,10 +98,11 @@ async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome
 /// A base of commands does not hold the stream's offset, so the new increment must before the old files go.
 async fn store_offset(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome {
     let (log, plan) = (&store.log, &begun.active.plan);
-    let position = store.stream.repeat_mark(log);
-    log.sync_soon(0, position);
+    log.tell_stream(StreamEvent::MarkNeeded);
+    let position = log.stream().position_after_mark;
+    log.want(0, Wish::MarkSynced(position));
     // On a full disk the rewrite may be what makes room.
-    let is_over = || log.synced() >= position || log.refuses() || plan.is_cancelled();
+    let is_over = || log.kept(Promise::Synced) >= position || log.status().refuses || plan.is_cancelled();
     while time::timeout(CANCEL_POLL, store.news.until(Topic::Log, is_over)).await.is_err() {}
     if plan.is_cancelled() { Err(SnapshotError::Cancelled) } else { Ok(()) }
 }
@@ -114,7 +115,7 @@ async fn rebase(
     mut checkpoint: Option<&mut Checkpoint<'_>>,
     created: &mut Vec<String>,
 ) -> SnapshotOutcome {
-    let is_by_primary = store.commitment.led().is_some();
+    let is_by_primary = store.log.progress().led.is_some();
     let switched = switched(begun).await?;
     let first_increment = switched.as_ref().filter(|it| !it.is_named).map(|it| it.increment.name.clone());
     let temporary = |name: &str| place.path(&temporary_name(name));
@@ -145,7 +146,7 @@ async fn rebase(
     announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
     give_name(store.disk.as_ref(), place, &base.name, created).await?;
     // With `appendonly no` later changes are not stored, so the manifest names no stream.
-    manifest.lineage = begun.position.map(|_| store.stream.head().lineage);
+    manifest.lineage = begun.position.map(|_| store.log.head().lineage);
     if let Some(old) = manifest.base() {
         store.disk.inherit_mode(&place.path(&base.name), &place.path(&old.name));
     }

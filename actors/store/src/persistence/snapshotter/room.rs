@@ -3,7 +3,7 @@
 use super::{ActiveSnapshot, SnapshotJob, SnapshotMessage, Snapshots};
 use crate::persistence::{AofLocation, Store};
 use crate::shard::ShardMessage;
-use crate::stream::log::AofStage;
+use simurgh_log::{AofStage, RoomAdvice, STEP_BYTES_MAX, STEP_BYTES_MIN};
 use simurgh_storage::aof::manifest::temporary_name;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -16,10 +16,8 @@ const GROWTH_SHARE_MIN: u64 = 4;
 const SMALL_DISK_BYTES: u64 = 256 << 20;
 /// The writer makes the reserve between two groups, which wait for it.
 const RESERVE_BYTES_MAX: u64 = 16 << 20;
-/// The room is measured again after this share of it has been written, within these bounds.
+/// The room is measured again after this share of it has been written.
 const STEPS: u64 = 16;
-pub(crate) const STEP_BYTES_MIN: u64 = 32 << 10;
-pub(crate) const STEP_BYTES_MAX: u64 = 16 << 20;
 
 /// The append-only file and the free space beside it.
 #[derive(Clone, Copy, Debug)]
@@ -101,8 +99,8 @@ impl DiskRoom {
         let lent = lent_before.until(Lent::measure(store).await);
         let is_rewriting = running_rewrite(store).is_some();
         let base_bytes = base_bytes(store);
-        let queued_bytes = group_bytes + store.log.queued_bytes() as u64;
-        let may_rewrite = store.log.stage() == AofStage::On && !store.commitment.may_be_cut();
+        let queued_bytes = group_bytes + store.log.stream().queued_bytes as u64;
+        let may_rewrite = store.log.status().stage == AofStage::On && !store.log.status().may_be_cut;
         let grown_bytes = if may_rewrite { store.files.bytes().saturating_sub(base_bytes) + queued_bytes } else { 0 };
         let needed_bytes = base_bytes + grown_bytes;
         let mut room =
@@ -113,6 +111,19 @@ impl DiskRoom {
             room.owed_bytes = first_save.map_or(0, |save| room.needed_bytes.saturating_sub(save.written_bytes));
         }
         Some(room)
+    }
+
+    /// What the log writer should do about it.
+    pub fn advice(&self) -> RoomAdvice {
+        RoomAdvice {
+            free_bytes: self.free_bytes,
+            step_bytes: self.step_bytes(),
+            reserve_bytes: self.reserve_bytes(),
+            is_small: self.is_small(),
+            wants_rewrite: self.wants_rewrite(),
+            is_tight: self.is_tight(),
+            is_last_chance: self.is_last_chance(),
+        }
     }
 
     /// Whether one group of records can be a large part of the free space.

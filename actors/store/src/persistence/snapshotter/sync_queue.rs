@@ -1,10 +1,10 @@
 //! The replicas that wait for `repl-diskless-sync-delay`, and the snapshot that they then share.
 
 use super::{SnapshotError, SnapshotOutcome};
-use crate::stream::StreamHead;
 use simurgh_cluster::replication::FieldExpirySupport;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::{self, mpsc, oneshot};
+use simurgh_log::StreamHead;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::Arc;
 

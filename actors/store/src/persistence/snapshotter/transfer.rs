@@ -8,9 +8,8 @@ use crate::news::Topic;
 use crate::persistence::Store;
 use crate::persistence::loading::LoadedData;
 use crate::shard::{AllShards, ShardMessage};
-use crate::stream::StreamHead;
-use crate::stream::log::AofStage;
 use simurgh_kernel::disk::Disk;
+use simurgh_log::{AofStage, StreamEvent, StreamHead};
 use simurgh_protocol::{SlotSet, planted};
 use simurgh_storage::Shard;
 use simurgh_storage::lineage::ReplicationId;
@@ -83,7 +82,7 @@ impl Store {
         id: ReplicationId,
         offset: u64,
     ) {
-        let needs_new_base = self.log.stage() != AofStage::Off;
+        let needs_new_base = self.log.status().stage != AofStage::Off;
         planted!(StaleFile | GapAfterSnapshot, let needs_new_base = false);
         if needs_new_base {
             let _peers = self.replication.peers();
@@ -91,9 +90,9 @@ impl Store {
             self.enable_aof(held);
             self.replication.await_base();
         }
-        self.stream.restart_at(id, offset, loaded.origin.database);
+        self.log.tell_stream(StreamEvent::Replaced { id, offset, database: loaded.origin.database });
         if loaded.left_out > 0 {
-            self.stream.note_dropped_writes(loaded.left_out);
+            self.log.tell_stream(StreamEvent::WritesDropped(loaded.left_out));
         }
         self.stats.changes.add(1);
         self.replication.is_unloaded.store(false, Ordering::Release);
@@ -133,7 +132,7 @@ impl Store {
         if awaits.load(Ordering::Acquire) {
             // The lock keeps this from clearing the flag of a newer sync.
             let _peers = self.replication.peers();
-            awaits.store(self.log.stage().lacks_base(), Ordering::Release);
+            awaits.store(self.log.status().stage.lacks_base(), Ordering::Release);
         }
         awaits.load(Ordering::Acquire)
     }

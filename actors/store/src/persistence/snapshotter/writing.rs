@@ -79,7 +79,7 @@ async fn save(store: &Arc<Store>, begun: &PendingSnapshot, held: Option<&mut Sus
     // A start reads the engine, not this file. A reload and a stop make their own checkpoint.
     let needs_checkpoint = store.engine.is_some()
         && !live.config.append_only
-        && !store.log.is_orphaned()
+        && !store.log.status().is_orphaned
         && held.is_none()
         && !store.shutdown.is_asked();
     if needs_checkpoint && !store.checkpoint().await {

@@ -5,6 +5,7 @@
 use crate::http::HttpServer;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{process, time};
+use simurgh_log::Promise;
 use simurgh_node::Node;
 use simurgh_protocol::command::CommandSpec;
 use std::collections::{BTreeMap, VecDeque};
@@ -94,7 +95,11 @@ impl Reading {
             output_bytes: stats.total_net_output_bytes.get(),
             used_bytes: store.memory.allocated_bytes().unwrap_or_else(|| store.memory.used()) as u64,
             resident_bytes: process::resident_bytes(),
-            unsynced_bytes: if is_logged { store.log.end().saturating_sub(store.log.synced()) } else { 0 },
+            unsynced_bytes: if is_logged {
+                store.log.stream().end.saturating_sub(store.log.kept(Promise::Synced))
+            } else {
+                0
+            },
         }
     }
 

@@ -3,6 +3,7 @@
 use super::exposition::{Exposition, seconds};
 use crate::http::HttpServer;
 use crate::http::health::{Traffic, readiness_checks};
+use simurgh_log::Promise;
 use simurgh_node::Node;
 use simurgh_store::stats::traces::RequestStage;
 
@@ -31,9 +32,9 @@ fn append_only_file(node: &Node, page: &mut Exposition) {
     page.histogram("simurgh_aof_sync_seconds", "Syncs of the append-only file, with any write submitted together.")
         .durations(&[], &stats.aof_syncs);
     if node.configuration.current().config.append_only {
-        page.gauge("simurgh_aof_queued_bytes", "Records that wait to be written.").value(log.queued_bytes());
+        page.gauge("simurgh_aof_queued_bytes", "Records that wait to be written.").value(log.stream().queued_bytes);
         page.gauge("simurgh_aof_unsynced_bytes", "Records that a power cut would lose.")
-            .value(log.end().saturating_sub(log.synced()));
+            .value(log.stream().end.saturating_sub(log.kept(Promise::Synced)));
         let kept = &node.store.files.kept;
         page.gauge("simurgh_aof_oldest_restorable_timestamp_seconds", "The second from which on the log is there.")
             .value(kept.oldest_restorable_s(&node.store));

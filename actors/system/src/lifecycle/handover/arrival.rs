@@ -9,6 +9,7 @@ use crate::lifecycle::{BoxFuture, NodeOptions, StartError};
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
 use simurgh_kernel::net::{AcceptedSocket, Listener};
 use simurgh_kernel::{random, time};
+use simurgh_log::{AofStage, Promise, StreamEvent, StreamStart};
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::execution::detached;
@@ -20,10 +21,9 @@ use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::Store;
+use simurgh_store::persistence::recovery::resume;
 use simurgh_store::persistence::snapshotter::discard_sync_files;
 use simurgh_store::shard::{AllShards, ShardMessage};
-use simurgh_store::stream::StreamStart;
-use simurgh_store::stream::log::AofStage;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -84,7 +84,7 @@ impl NodeImage {
     /// A process on probation gives up if the file cannot be continued, because the old process may do better.
     async fn open_aof(&self, store: &Store, is_on_probation: bool) -> Result<(Option<LogFile>, Sealer), StartError> {
         if let Some(aof) = &self.aof {
-            match aof.reopen(store).await {
+            match resume::reopen(store, aof).await {
                 Ok(file) => return Ok((Some(file), aof.sealer)),
                 Err(error) if is_on_probation => return Err(error.into()),
                 Err(error) => tracing::warn!("The append-only file cannot be continued and is written anew: {error}"),
@@ -105,10 +105,12 @@ impl NodeImage {
         let (lineage, backlog) = (self.stream.identity.lineage, std::mem::take(&mut self.stream.backlog));
         let replicated = self.stream.identity.is_replicated.then_some((lineage.id, self.stream.database));
         let mark = StreamMark { offset: self.stream.offset, replicated };
-        store.stream.resume(StreamStart { lineage, mark, backlog });
-        store.stream.continue_role(&self.stream, store.replication.is_replica());
+        store.log.tell_stream(StreamEvent::Resumed(Box::new(StreamStart { lineage, mark, backlog })));
+        store
+            .log
+            .tell_stream(StreamEvent::RoleContinued { tail: &self.stream, is_replica: store.replication.is_replica() });
         if let Some(mirror) = sink.map(RecordMirror::to) {
-            store.stream.set_mirror(Some(mirror.clone()), 0);
+            store.log.set_mirror(Some(mirror.clone()), 0);
             store.configuration.set_mirror(Some(mirror));
         }
     }
@@ -161,7 +163,7 @@ fn reattach(
 impl Running {
     /// Ends the records that [`NodeImage::take_over`] began.
     pub fn end_mirror(&self) {
-        self.node.store.stream.set_mirror(None, 0);
+        self.node.store.log.set_mirror(None, 0);
         self.node.configuration.set_mirror(None);
     }
 
@@ -170,8 +172,9 @@ impl Running {
         let store = &self.node.store;
         self.pass_all_cores().await;
         store.shards.until_requests_end().await;
-        let end = store.log.end();
-        let is_behind = |stage| stage == AofStage::Failed || (stage == AofStage::On && store.log.safe() < end);
-        store.news.until(Topic::Log, || !store.log.refuses() && !is_behind(store.log.stage())).await;
+        let end = store.log.stream().end;
+        let is_behind =
+            |stage| stage == AofStage::Failed || (stage == AofStage::On && store.log.kept(Promise::InForce) < end);
+        store.news.until(Topic::Log, || !store.log.status().refuses && !is_behind(store.log.status().stage)).await;
     }
 }

@@ -7,6 +7,7 @@ use crate::lifecycle::stop::Running;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::time;
+use simurgh_log::{AofStage, Promise, StreamEvent, StreamTail, Wish};
 use simurgh_node::registry::detached::DetachedConnection;
 use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
@@ -15,8 +16,6 @@ use simurgh_store::news::Topic;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::snapshotter::{SnapshotOutcome, SnapshotTarget, SyncTransfer};
 use simurgh_store::shard::{AllShards, ShardMessage};
-use simurgh_store::stream::log::AofStage;
-use simurgh_store::stream::mirror::StreamTail;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -65,7 +64,7 @@ struct MemoryCopy {
 impl Drop for MemoryCopy {
     fn drop(&mut self) {
         self.plan.cancel();
-        self.store.stream.set_mirror(None, 0);
+        self.store.log.set_mirror(None, 0);
     }
 }
 
@@ -78,18 +77,18 @@ impl Running {
     /// Fails in the states that a hand-over cannot carry.
     pub fn check_movable(&self) -> Result<(), HandoverError> {
         let store = &self.node.store;
-        if store.commitment.is_in_group() {
+        if store.log.status().is_in_group {
             return Err(HandoverError::InGroup);
         }
-        if store.engine.is_some() && store.log.stage() == AofStage::Off {
+        if store.engine.is_some() && store.log.status().stage == AofStage::Off {
             return Err(HandoverError::EngineWithoutLog);
         }
         let receives_snapshot = store.replication.peers().is_receiving_snapshot();
         let obstacles = [
             (store.shutdown.is_asked(), "the server is stopping"),
             (store.pause.is_active(), "CLIENT PAUSE, FAILOVER or a stop holds writes back"),
-            (store.log.refuses(), "the disk refuses writes to the append-only file"),
-            (store.log.stage().lacks_base(), "the append-only file is waiting for its first base"),
+            (store.log.status().refuses, "the disk refuses writes to the append-only file"),
+            (store.log.status().stage.lacks_base(), "the append-only file is waiting for its first base"),
             (receives_snapshot, "a full sync from the primary is under way"),
             (store.scripting.running.is_busy(), "a long script is running"),
         ];
@@ -123,11 +122,11 @@ impl Running {
         };
         let (store, changes) = (self.node.store.clone(), Arc::new(RecordQueue::default()));
         let (sender, pieces) = mpsc::channel(QUEUED_PIECES);
-        store.stream.begin_recording(&store.log);
+        store.log.tell_stream(StreamEvent::RecordingBegun);
         let target = SnapshotTarget::Links(vec![sender]);
-        let transfer = SyncTransfer { slots: None, target, head: store.stream.head(), dialect: RdbDialect::Default };
+        let transfer = SyncTransfer { slots: None, target, head: store.log.head(), dialect: RdbDialect::Default };
         let (plan, ended) = store.begin_transfer(&mut held, transfer).ok_or(SNAPSHOT_ENDED)?;
-        let tail = store.stream.set_mirror(Some(RecordMirror::to(changes.clone())), StreamTail::BACKLOG_BYTES_MAX);
+        let tail = store.log.set_mirror(Some(RecordMirror::to(changes.clone())), StreamTail::BACKLOG_BYTES_MAX);
         let position = Some(record("position", [number(tail.offset), number(tail.database), tail.backlog]));
         Ok(DataCopy(Some(MemoryCopy { store, position, plan, pieces, ended, changes })))
     }
@@ -135,9 +134,12 @@ impl Running {
     /// Syncs the append-only file, so that little is left to sync during the pause.
     pub async fn sync_ahead(&self) {
         let Store { log, news, .. } = &*self.node.store;
-        let end = log.end();
-        log.want_synced(0, end);
-        news.until(Topic::Log, || log.synced() >= end || log.stage() != AofStage::On || log.refuses()).await;
+        let end = log.stream().end;
+        log.want(0, Wish::Synced(end));
+        news.until(Topic::Log, || {
+            log.kept(Promise::Synced) >= end || log.status().stage != AofStage::On || log.status().refuses
+        })
+        .await;
     }
 
     /// Holds all requests back, unless it returns false. After true, [`Self::hand_over`] must follow.
@@ -165,7 +167,7 @@ impl Running {
         drop(store.snapshots.quiesce().await.suspend(&store.shards).await);
         let aof = self.stop().await.aof;
         store.close_engine().await;
-        if aof.is_none() && store.log.stage() != AofStage::Off {
+        if aof.is_none() && store.log.status().stage != AofStage::Off {
             // Their replies would acknowledge writes that are not on the disk.
             connections.clear();
         }

@@ -3,6 +3,7 @@
 use super::record::{RecordReader, identity_record, number, record, settings_record};
 use super::{HandoverError, HandoverRecord};
 use crate::lifecycle::{NodeOptions, StartError, core_count};
+use simurgh_log::{Ancestry, ClosedAof, StreamTail};
 use simurgh_node::access::tls::LoadedTls;
 use simurgh_node::registry::detached::{DetachedConnection, DetachedSession};
 use simurgh_protocol::config::ConfigValues;
@@ -10,9 +11,6 @@ use simurgh_scripting::{Script, sha1_hex};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::ancestry::Ancestry;
-use simurgh_store::stream::log::ClosedAof;
-use simurgh_store::stream::mirror::StreamTail;
 use simurgh_store::stream::peers::LocalKey;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
@@ -57,7 +55,7 @@ impl NodeImage {
         Self {
             settings: store.configuration.current().settings.clone(),
             shards: Shard::all(&store.layout),
-            stream: store.stream.set_mirror(None, StreamTail::BACKLOG_BYTES_MAX),
+            stream: store.log.set_mirror(None, StreamTail::BACKLOG_BYTES_MAX),
             aof: None,
             connections: Vec::new(),
             last_client_id: 0,

@@ -3,11 +3,11 @@
 use super::record::{identity_record, record, settings_record};
 use super::{HandoverError, HandoverRecord};
 use simurgh_kernel::lock::Lock;
+use simurgh_log::{StreamIdentity, StreamMirror};
 use simurgh_protocol::config::ConfigValues;
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Effects;
 use simurgh_store::configuration::SettingsMirror;
-use simurgh_store::stream::mirror::{StreamIdentity, StreamMirror};
 use std::sync::Arc;
 
 /// The upgrade is given up when this much waits for the new process.

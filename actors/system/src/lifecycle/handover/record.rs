@@ -1,9 +1,9 @@
 //! A record is a name followed by words. Two versions of the server exchange them, so a reader ignores surplus words.
 
 use super::HandoverError;
+use simurgh_log::StreamIdentity;
 use simurgh_protocol::config::ConfigValues;
 use simurgh_storage::lineage::{Lineage, ReplicationId};
-use simurgh_store::stream::mirror::StreamIdentity;
 
 /// The words of a record.
 pub type HandoverRecord = Vec<Vec<u8>>;

@@ -5,6 +5,7 @@ use super::{HandoverError, HandoverRecord, NodeImage};
 use crate::lifecycle::BoxFuture;
 use simurgh_cluster::replication::CommandSplitter;
 use simurgh_kernel::{blocking, core};
+use simurgh_log::StreamTail;
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::replay::AofRecord;
@@ -12,7 +13,6 @@ use simurgh_storage::rdb::read::RdbReader;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::loading::{Loader, PendingDefinitions};
 use simurgh_store::scripting::functions::Collision;
-use simurgh_store::stream::mirror::StreamTail;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 

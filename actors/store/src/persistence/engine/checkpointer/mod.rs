@@ -98,10 +98,10 @@ impl Actor for Checkpointer {
 /// A member that has given up a batch may have changes in memory that its log lacks.
 fn may_begin(store: &Store) -> bool {
     !store.shutdown.is_asked()
-        && !store.log.is_orphaned()
+        && !store.log.status().is_orphaned
         && !store.loading.is_loading()
         && !store.has_data_only_in_files()
-        && !store.commitment.needs_full_sync()
+        && !store.log.status().needs_full_sync
         && store.snapshots.status().quiescers == 0
 }
 
