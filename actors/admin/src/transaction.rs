@@ -126,7 +126,8 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     let request = std::mem::take(&mut client.effects.request);
     for (index, (command, args)) in transaction.commands().enumerate() {
         client.effects.request = transaction.request_buffer(index);
-        match Admission::of(client).admit(command, &args) {
+        let admission = Admission::of(client);
+        match admission.admit(command, &args).and_then(|()| admission.check_container(command, shards)) {
             Ok(()) => client.execute(command, &args, None, None, shards),
             Err(error) => {
                 note_refusal(&client.session, Lookup::Found(command), &args, &error);

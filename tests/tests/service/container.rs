@@ -5,6 +5,8 @@ use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, info_number, peak_megabytes, start, wait_for_reply, wait_until,
 };
+use std::io::Write;
+use std::net::TcpStream;
 
 const VERSION_1: &str = "groups/memory/memory.limit_in_bytes";
 const VERSION_2: &str = "groups/memory.max";
@@ -116,4 +118,43 @@ fn an_offset_beyond_the_container_is_refused() {
         assert_has(&ask(&mut client, request), "OOM");
     }
     assert_eq!(ask(&mut client, "DBSIZE"), "0");
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn a_script_or_a_transaction_stops_before_it_overfills_the_container() {
+    let mut site = container(VERSION_2);
+    let mut client = site.start("--threads 2");
+    let of_program = peak_megabytes(&mut client);
+    let script = "for key = 1, 400 do redis.call('SETRANGE', key, 1000000, 'x') end";
+    assert_has(&ask(&mut client, &["EVAL", script, "0"]), "OOM");
+    ask_ok(&mut client, "FLUSHALL SYNC");
+    wait_until("the memory is free", || info_number(&mut client, "used_memory_rss") < 100 << 20);
+    ask_ok(&mut client, "MULTI");
+    for key in 0..400 {
+        assert_eq!(ask(&mut client, &format!("SETRANGE {key} 1000000 x")), "QUEUED");
+    }
+    assert_has(&ask(&mut client, "EXEC"), "OOM");
+    let peak = peak_megabytes(&mut client) - of_program;
+    assert!(peak < LIMIT_MEBIBYTES, "a peak of {peak} MiB");
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn unfinished_requests_are_closed_before_they_overfill_the_container() {
+    let mut site = container(VERSION_2);
+    let mut client = site.start("--threads 2");
+    let of_program = peak_megabytes(&mut client);
+    let unfinished = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$20000000\r\n{}", "v".repeat(19_000_000));
+    let mut senders = Vec::new();
+    for _ in 0..20 {
+        let mut sender = TcpStream::connect(site.address).expect("the server listens");
+        // The server may close this one too.
+        let _ = sender.write_all(unfinished.as_bytes());
+        senders.push(sender);
+    }
+    assert!(info_number(&mut client, "evicted_clients") > 0);
+    let peak = peak_megabytes(&mut client) - of_program;
+    assert!(peak < LIMIT_MEBIBYTES, "a peak of {peak} MiB");
+    ask_ok(&mut client, "SET small 1");
 }

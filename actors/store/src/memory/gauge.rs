@@ -159,6 +159,12 @@ impl Gauge {
         self.publish_beyond(shard, self.step_bytes(max))
     }
 
+    /// What the holder of a shard has added since it last published.
+    #[inline]
+    pub fn unpublished_bytes(&self, shard: &Shard) -> usize {
+        shard.bytes().saturating_sub(self.published[shard.index()].load(Ordering::Relaxed))
+    }
+
     /// One request has added so many bytes. A reading from its middle has taken them for `rest`, and must not serve as the ceiling.
     #[inline]
     pub fn note_growth(&self, bytes: usize) {

@@ -77,7 +77,9 @@ impl<'a> ScriptHost<'a> {
     /// Admits a script's command. A refusal is counted.
     fn admit(&mut self, command: Command, args: &Args<'_>) -> Result<(), CallError> {
         check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
-        let admitted = Admission::of(self.client).admit(command, args).and_then(|()| {
+        let admission = Admission::of(self.client);
+        let admitted = admission.admit(command, args).and_then(|()| {
+            admission.check_container(command, self.shards)?;
             Router::of(&self.client.session)
                 .map_or(Ok(()), |router| router.check_script_call(command, args, &mut self.slot))
         });
