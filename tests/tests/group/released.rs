@@ -49,12 +49,16 @@ impl Deployment {
     /// A group of the previous release that has grown from a stored folder, and has never finished an upgrade.
     fn of_stored_folder(name: &str) -> Self {
         let group_port = free_port();
-        let options = format!("{OPTIONS} --enable-debug-command yes --group-node-name n0 --group-port {group_port}");
+        let options = format!("{OPTIONS} --enable-debug-command yes --group-port {group_port}");
         let files = files_in(&repository().join("tests").join(name));
         let mut server = prepared(RELEASED, &options.split_whitespace().collect::<Vec<_>>(), &files);
         server.launch().unwrap();
         let options = format!("{OPTIONS} --group-peers {}@{group_port}", server.address);
-        let mut nodes = vec![GroupNode { server, name: "n0".to_owned(), group_port }];
+        // The node keeps its stored name, because another would make it a new node.
+        let mut first = GroupNode { server, name: String::new(), group_port };
+        first.wait_for("group_role", "primary");
+        first.name = first.field("group_node_name");
+        let mut nodes = vec![first];
         nodes.extend(["n1", "n2"].map(|name| GroupNode::start_program(RELEASED, name, &options)));
         Self::under_load(nodes, 1)
     }

@@ -67,7 +67,8 @@ const OF_FORMAT_12: &Contents = &[
 fn open_whole(name: &str, options: &str, contents: &Contents) -> Server {
     let options = format!("--group-port {} {options}", free_address().unwrap().port());
     let files = files_in(&repository().join("tests").join(name));
-    let mut server = prepared("ours", &options.split_whitespace().collect::<Vec<_>>(), &files);
+    let mut server = prepared("ours", &[], &files);
+    server.options.extend(options.split_whitespace().map(str::to_owned));
     if name == "format-6/engine" {
         let journal = File::options().write(true).open(server.aof_folder().join("engine/records/0.jnl"));
         journal.unwrap().set_len(64 << 20).unwrap();
