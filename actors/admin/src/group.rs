@@ -12,7 +12,7 @@ use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::control::pause::WriteFence;
-use simurgh_store::stream::role_messages::RoleMessage;
+use simurgh_store::role::RoleMessage;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 

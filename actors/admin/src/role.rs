@@ -8,7 +8,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_replication::role;
 use simurgh_storage::Shards;
-use simurgh_store::stream::peers::{ReplicaStage, ReplicationPeers, UpstreamStage};
+use simurgh_store::role::{ReplicaStage, ReplicationPeers, UpstreamStage};
 
 /// ROLE.
 pub fn role(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {

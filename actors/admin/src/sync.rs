@@ -10,7 +10,7 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::peers::SyncRequest;
+use simurgh_store::role::SyncRequest;
 use std::future::poll_fn;
 
 /// REPLCONF \[option value ...\].

@@ -15,6 +15,7 @@ use simurgh_cluster::group::{
 use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, broadcast, oneshot};
+use simurgh_kernel::time::monotonic_ms;
 use simurgh_kernel::{core, random, sim_hooks, time};
 use simurgh_log::LogEvent;
 use simurgh_node::Node;
@@ -23,9 +24,8 @@ use simurgh_store::control::group::{GroupMessage, LoadedData, OrderOutcome};
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
+use simurgh_store::role::RoleMessage;
 use simurgh_store::services;
-use simurgh_store::stream::peers::monotonic_ms;
-use simurgh_store::stream::role_messages::RoleMessage;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,7 +151,7 @@ impl Actor for GroupActor {
 /// Never returns if the load has failed, because the process ends then.
 async fn until_loaded(node: Arc<Node>, loaded: oneshot::Receiver<LoadedData>) -> LoadedData {
     let Ok(found) = loaded.await else { return std::future::pending().await };
-    node.store.news.until(Topic::State, || node.store.replication.role_actor.is_open()).await;
+    node.store.news.until(Topic::State, || node.store.replication.has_actor()).await;
     found
 }
 
@@ -301,7 +301,7 @@ impl GroupActor {
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
         sim_hooks::report_fact(|| GroupFact::Stepped { view: view.clone(), is_vetted });
-        self.node.store.replication.note_group(&view);
+        self.node.store.files.kept.note_group(&view);
         agreed::follow_view(&self.node, &view);
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;

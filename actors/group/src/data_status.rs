@@ -12,7 +12,7 @@ use simurgh_node::Node;
 use simurgh_protocol::config::{Config, MaxMemoryPolicy};
 use simurgh_store::control::group::LoadedData;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::peers::{Replication, UpstreamStage};
+use simurgh_store::role::{Replication, UpstreamStage};
 use std::sync::Arc;
 
 /// Measures for how long a write or a sync of the log has been due, and none has ended.

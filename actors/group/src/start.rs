@@ -89,7 +89,7 @@ impl PreparedGroup {
         }
         let mut edits = None;
         if let Some(saved) = &saved {
-            node.store.replication.expect_members();
+            node.store.files.kept.expect_members();
             users::put_in_force(node, saved.users());
             edits = OpenEdits::find(node, declared, saved.users()).await;
             if let Some(edits) = edits.take_if(|_| !saved.may_vote_while_loading()) {

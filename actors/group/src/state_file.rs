@@ -7,9 +7,9 @@ use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
+use simurgh_kernel::time::monotonic_ms;
 use simurgh_node::Node;
 use simurgh_store::persistence::write_new;
-use simurgh_store::stream::peers::monotonic_ms;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -12,6 +12,18 @@ pub use timer::{sleep, timeout};
 #[cfg(not(madsim))]
 pub use tokio::time::sleep;
 
+/// Whole seconds since a reading of the monotonic clock.
+#[must_use]
+pub fn seconds_since(then_ns: u64) -> u64 {
+    monotonic_ns().saturating_sub(then_ns) / 1_000_000_000
+}
+
+/// The monotonic clock in milliseconds.
+#[must_use]
+pub fn monotonic_ms() -> i64 {
+    (monotonic_ns() / 1_000_000) as i64
+}
+
 /// What [`monotonic_ns`] will read in `milliseconds`; its present reading for a negative number.
 pub fn monotonic_in(milliseconds: i64) -> u64 {
     monotonic_ns().saturating_add(u64::try_from(milliseconds).unwrap_or(0).saturating_mul(1_000_000))

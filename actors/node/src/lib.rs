@@ -10,6 +10,8 @@
 //! | `node`, `status` | the state that all connections share; its summary for the simulator |
 //! | `observers` | Pub/Sub, keyspace events, client-side caching, monitors |
 //! | `access`, `listening`, `readers` | access control; the bound sockets; the turns of long reads |
+//! | `role` | the way to the owner of the role |
+//! | `peer_pool`, `idle_sockets` | connections to other servers that wait for their next use |
 //! | `convoy` | keeps wide reads out of the queue of the shards |
 //! | `registry` | connected clients as other threads see and reach them |
 #![forbid(unsafe_code)]
@@ -19,6 +21,7 @@ pub mod access;
 pub mod client;
 mod convoy;
 pub mod execution;
+pub mod idle_sockets;
 pub mod listening;
 pub mod long_jobs;
 mod node;
@@ -27,6 +30,7 @@ pub mod peer_pool;
 pub mod readers;
 pub mod registry;
 pub mod replies;
+pub mod role;
 pub mod side_port;
 pub mod status;
 

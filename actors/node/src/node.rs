@@ -4,6 +4,7 @@ use crate::access::audit::AuditTrail;
 use crate::access::log::AclLog;
 use crate::access::tls::NodeTls;
 use crate::convoy::ConvoyGuard;
+use crate::idle_sockets::IdleSockets;
 use crate::listening::Listening;
 use crate::long_jobs::LongJobs;
 use crate::observers::Observers;
@@ -11,6 +12,7 @@ use crate::peer_pool::PeerPool;
 use crate::readers::Readers;
 use crate::registry::Clients;
 use crate::registry::shared::ClientShared;
+use crate::role::{NewRoleOwner, RoleOwner};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::net::AddressBook;
@@ -25,7 +27,6 @@ use simurgh_store::shard::hold::ShardLocks;
 use simurgh_store::shard::owed_turns::OwedTurns;
 use simurgh_store::shard::wide_credit::WideCredit;
 use simurgh_store::stats::Stats;
-use simurgh_store::stream::peers::UpstreamStage;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Once, OnceLock, Weak};
@@ -56,9 +57,11 @@ pub struct Node {
     pub(crate) wide_credit: WideCredit,
     pub(crate) owed_turns: OwedTurns,
     pub debug: Arc<DebugSwitches>,
+    pub role: Arc<dyn RoleOwner>,
     pub group: GroupHandle,
     pub slots: SlotTable,
     pub peers: PeerPool,
+    pub migration_sockets: IdleSockets,
     pub addresses: AddressBook,
     pub readers: Readers,
     pub long_jobs: LongJobs,
@@ -90,7 +93,12 @@ impl std::fmt::Debug for Node {
 
 impl Node {
     /// A node without clients or sockets.
-    pub fn new(mut store: Store, process: NodeProcess, audit: Option<Arc<AuditTrail>>) -> Arc<Self> {
+    pub fn new(
+        mut store: Store,
+        process: NodeProcess,
+        audit: Option<Arc<AuditTrail>>,
+        new_role_owner: NewRoleOwner,
+    ) -> Arc<Self> {
         let clients = Arc::new(Clients::new(store.stats.clone()));
         Arc::new_cyclic(|node: &Weak<Self>| Self {
             locks: store.unshared_shards().open_request_path(node.clone()),
@@ -102,6 +110,7 @@ impl Node {
             scripting: store.scripting.clone(),
             stats: store.stats.clone(),
             peers: PeerPool::new(process.cores),
+            migration_sockets: IdleSockets::default(),
             addresses: AddressBook::default(),
             readers: Readers::new(process.cores),
             long_jobs: LongJobs::new(process.cores),
@@ -114,6 +123,7 @@ impl Node {
             wide_credit: WideCredit::default(),
             owed_turns: OwedTurns::default(),
             debug: store.shards.context.debug.clone(),
+            role: new_role_owner(store.take_role_publisher()),
             group: GroupHandle::default(),
             slots: SlotTable::new(store.layout.hasher.is_for_cluster()),
             tls: NodeTls::default(),
@@ -135,15 +145,10 @@ impl Node {
 
     /// Closes a client's connection. The client is unlisted and gets no more output at once, before its socket closes.
     pub fn kill_client(&self, shared: &Arc<ClientShared>) {
-        let (replication, epoch) = (&self.store.replication, self.store.replication.epoch());
+        let epoch = self.store.replication.epoch();
         shared.kill();
         if shared.is_primary.load(Relaxed) {
-            // The link's own task may notice only after the next INFO.
-            replication.update_upstream(epoch, |upstream| {
-                if upstream.stage == UpstreamStage::Connected {
-                    upstream.lose_link();
-                }
-            });
+            self.role.note_link_killed(epoch);
         }
         self.clients.remove(shared.id);
         self.observers.pubsub.unsubscribe_all(&self.store.layout.hasher, shared);

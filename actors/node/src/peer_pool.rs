@@ -1,7 +1,7 @@
 //! Idle connections to the client ports of other nodes, for queries that several groups answer.
 
+use crate::idle_sockets::IdleSockets;
 use simurgh_protocol::config::HostPort;
-use simurgh_store::stream::idle_sockets::IdleSockets;
 
 /// Beyond this many, a core closes its oldest connection. That also ends those to nodes that are gone.
 const IDLE_MAX: usize = 128;

@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use simurgh_log::AofStage;
-use simurgh_store::stream::peers::UpstreamStage;
+use simurgh_store::role::UpstreamStage;
 
 /// A node's state of replication.
 #[derive(Debug, Clone, PartialEq, Eq)]

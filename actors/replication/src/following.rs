@@ -7,12 +7,14 @@ use super::primary_link::{Detour, LinkOrder, PrimaryLink, patience_of};
 use super::rewind::load_member;
 use super::undo::UndoAttempts;
 use crate::role::duty::doubt_open_writes;
+use crate::role::news::PrimaryNews;
+use crate::role::state::RoleState;
 use simurgh_cluster::replication::PeerError;
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
+use simurgh_kernel::time::seconds_since;
 use simurgh_log::LogEvent;
 use simurgh_store::persistence::loading::RecoveryError;
-use simurgh_store::stream::peers::seconds_since;
 use simurgh_store::verdict::Verdict;
 use std::time::Duration;
 
@@ -40,15 +42,12 @@ async fn follow(order: &LinkOrder) {
         let Err(error) = attempt(order, &mut may_reload, &mut undo_attempts).await else { continue };
         // Each new attempt would cost the primary another snapshot.
         let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
-        node.store.replication.update_upstream(epoch, |upstream| {
-            upstream.lose_link();
-            if upstream.attempts.0 == 0 {
-                logged.clear();
-            }
-            upstream.pending = 0;
-            let is_loss = matches!(error, LinkError::Loss(_) | LinkError::Load(RecoveryError::Loss { .. }));
-            upstream.refusal = if is_loss { error.to_string() } else { String::new() };
-        });
+        let is_loss = matches!(error, LinkError::Loss(_) | LinkError::Load(RecoveryError::Loss { .. }));
+        let refusal = if is_loss { error.to_string() } else { String::new() };
+        RoleState::of(node).hear_primary(epoch, PrimaryNews::Lost { refusal });
+        if has_been_up(order) {
+            logged.clear();
+        }
         if order.member.is_some() {
             doubt_open_writes(&node.store);
         }
@@ -98,6 +97,13 @@ async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut U
         })?,
     }
     Ok(())
+}
+
+/// Whether the link that has just ended was up.
+fn has_been_up(order: &LinkOrder) -> bool {
+    let replication = &order.node.store.replication;
+    let peers = replication.peers();
+    replication.epoch() == order.epoch && peers.upstream.as_ref().is_some_and(|upstream| upstream.attempts.0 == 0)
 }
 
 fn is_silent(order: &LinkOrder) -> bool {

@@ -6,14 +6,16 @@
 use super::LinkError;
 use super::history;
 use super::outgoing::{PeerExchange, sign_in};
+use crate::role::news::PrimaryNews;
+use crate::role::state::{PrimaryFacts, RoleState};
 use simurgh_cluster::replication::StreamCommands;
 use simurgh_kernel::time;
+use simurgh_kernel::time::seconds_since;
 use simurgh_node::Node;
 use simurgh_protocol::command::Categories;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::json::Author;
-use simurgh_store::stream::peers::{Upstream, seconds_since};
 use simurgh_store::verdict::{Accepted, LossKind, ModuleSettings, Verdict};
 use std::time::Duration;
 
@@ -54,7 +56,10 @@ impl ForeignPrimary<'_> {
 
     /// Fails if these writes, or earlier ones, have failed here. The link then stays down until that is accepted.
     pub async fn judge_writes(self, mut dropped: Verdict) -> Result<(), LinkError> {
-        self.with_upstream(|upstream| dropped.merge(&std::mem::take(&mut upstream.dropped)));
+        if let Some(facts) = self.facts() {
+            dropped.merge(&facts.dropped);
+        }
+        self.tell(PrimaryNews::WritesDropped(Verdict::default()));
         let live = self.node.configuration.current();
         let Err(refusal) = dropped.check(Accepted::by(&live.settings)) else { return Ok(()) };
         // A writable replica is meant to differ.
@@ -62,7 +67,7 @@ impl ForeignPrimary<'_> {
             return Ok(());
         }
         if self.is_ours() != Some(true) {
-            self.with_upstream(|upstream| upstream.dropped = dropped);
+            self.tell(PrimaryNews::WritesDropped(dropped));
         }
         if self.is_ours().is_none() {
             // The refusal stands unless the answer says that the primary is ours.
@@ -71,7 +76,7 @@ impl ForeignPrimary<'_> {
         if self.is_ours() != Some(true) {
             return Err(refusal.into());
         }
-        self.with_upstream(|upstream| (upstream.needs_repair, upstream.dropped) = (true, Verdict::default()));
+        self.tell(PrimaryNews::RepairNeeded);
         Ok(())
     }
 
@@ -80,7 +85,7 @@ impl ForeignPrimary<'_> {
         let live = self.node.configuration.current();
         let must_be_whole = live.config.replication.is_read_only && Accepted::by(&live.settings) == Accepted::Nothing;
         if must_be_whole && self.node.store.log.stream().dropped_writes > 0 {
-            self.with_upstream(|upstream| upstream.needs_repair = true);
+            self.tell(PrimaryNews::RepairNeeded);
         }
     }
 
@@ -88,14 +93,14 @@ impl ForeignPrimary<'_> {
     /// Otherwise returns whether such a sync is still to come.
     pub async fn repair_if_due(self) -> Result<bool, LinkError> {
         let store = &self.node.store;
-        let repair = store.replication.peers().upstream.as_ref().filter(|it| it.needs_repair).map(|it| it.repaired_ns);
+        let repair = self.facts().filter(|facts| facts.needs_repair).map(|facts| facts.repaired_ns);
         match repair {
             None => return Ok(false),
             Some(Some(at)) if seconds_since(at) < REPAIR_PAUSE_SECONDS => return Ok(true),
             Some(_) => {}
         }
         history::forget(store, self.epoch).await?;
-        self.with_upstream(|upstream| upstream.repaired_ns = Some(time::monotonic_ns()));
+        self.tell(PrimaryNews::RepairBegun);
         Err(LinkError::Refused("one of its commands has failed here, so a full sync follows".to_owned()))
     }
 
@@ -122,12 +127,16 @@ impl ForeignPrimary<'_> {
         Err(LinkError::Refused("FLUSHDB may have dropped its search indexes, so a full sync follows".to_owned()))
     }
 
-    fn with_upstream(self, update: impl FnOnce(&mut Upstream)) {
-        self.node.store.replication.update_upstream(self.epoch, update);
+    fn tell(self, news: PrimaryNews<'_>) {
+        RoleState::of(self.node).hear_primary(self.epoch, news);
+    }
+
+    fn facts(self) -> Option<PrimaryFacts> {
+        RoleState::of(self.node).primary()
     }
 
     fn is_ours(self) -> Option<bool> {
-        self.node.store.replication.peers().upstream.as_ref()?.is_ours
+        self.facts()?.is_ours
     }
 
     /// `None` for a primary of ours, whose stream depends on no setting, and for one whose silence is accepted.
@@ -151,7 +160,7 @@ impl ForeignPrimary<'_> {
         let config = exchange.value().await?;
         let is_ours = mentions(&info, "simurgh_version:") || mentions(&config, "skip-missing-types");
         if is_ours || matches!(info, Value::Bulk(_)) {
-            self.with_upstream(|upstream| upstream.is_ours = Some(is_ours));
+            self.tell(PrimaryNews::Identified(Some(is_ours)));
         }
         if !is_ours && !matches!(hello, Value::Array(_)) {
             return Err(LinkError::Refused("it refuses HELLO".to_owned()));

@@ -7,6 +7,7 @@ use super::LinkError;
 use super::command_probe::{ProbeTarget, has_database, knows_command};
 use super::needed_commands::{is_in_every_replica, is_in_redis_8, named, needed_database, needed_for_arguments};
 use super::replica_link::ReplicaLink;
+use crate::role::news::ReplicaNews;
 use simurgh_cluster::replication::{CommandSplitter, FieldExpirySupport};
 use simurgh_kernel::net::Address;
 use simurgh_protocol::command::{CommandSpec, Renames};
@@ -175,10 +176,8 @@ impl<'a> ReplicaLink<'a> {
         let has_indexes = !store.indexes.index_set().catalog.is_empty();
         let command = named("ft.create");
         let lack = if has_indexes { self.wait(self.support_of(command)).await?.require(command).err() } else { None };
-        let mut was_known = false;
-        store.replication.hear_replica(self.client.id, |replica| {
-            was_known = std::mem::replace(&mut replica.lacks_indexes, lack.is_some());
-        });
+        let was_known = store.replication.peers().replicas.get(&self.client.id).is_some_and(|it| it.lacks_indexes);
+        self.tell(ReplicaNews::LacksIndexes(lack.is_some()));
         if let Some(why) = lack.filter(|_| !was_known) {
             tracing::warn!(
                 "There are search indexes, and {why}. It does not count for WAIT, min-replicas-to-write or FAILOVER"
@@ -194,7 +193,7 @@ impl<'a> ReplicaLink<'a> {
     }
 
     pub(super) fn demand_full_sync(&self, why: String) -> LinkError {
-        self.node.store.replication.hear_replica(self.client.id, |replica| replica.needs_full_sync = true);
+        self.tell(ReplicaNews::NeedsFullSync(true));
         LinkError::Refused(why)
     }
 }

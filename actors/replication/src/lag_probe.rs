@@ -5,15 +5,17 @@
 
 use super::LinkError;
 use super::outgoing::{request, sign_in};
+use crate::role::news::PrimaryNews;
+use crate::role::state::RoleState;
 use simurgh_cluster::replication::PeerError;
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::time;
+use simurgh_kernel::time::monotonic_ms;
 use simurgh_node::Node;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::peers::monotonic_ms;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -61,7 +63,7 @@ async fn probe(node: &Node, epoch: u64, primary: &HostPort) -> Result<(), LinkEr
         samples.push_back(sample);
         let head = node.store.log.head();
         while let Some(reached) = samples.pop_front_if(|sample| head.has_reached(&sample.id, sample.offset)) {
-            node.store.replication.note_current(epoch, Some(reached.at_ms));
+            RoleState::of(node).hear_primary(epoch, PrimaryNews::CurrentAt(reached.at_ms));
         }
         time::sleep(interval).await;
     }

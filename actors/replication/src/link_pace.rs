@@ -1,8 +1,8 @@
 //! Tells the [throttle](simurgh_log::WriteThrottle) how far the link to a replica has come, for as long as that replica is alive.
 
 use simurgh_kernel::time;
+use simurgh_kernel::time::seconds_since;
 use simurgh_log::{Log, StreamEvent};
-use simurgh_store::stream::peers::seconds_since;
 
 /// Writers no longer wait for a replica that has neither taken nor applied anything for this long. It reports once a second.
 const STALL_SECONDS: u64 = 2;

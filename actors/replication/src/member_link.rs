@@ -8,16 +8,18 @@ use super::history::{self, check_epoch};
 use super::primary_link::{Applied, Detour, PrimaryLink, TICK};
 use super::rewind::Rewound;
 use super::{CORE, LinkError};
+use crate::role::news::LinkHealth;
+use crate::role::state::RoleState;
 use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
 use simurgh_kernel::interruption::unless;
+use simurgh_kernel::time::seconds_since;
 use simurgh_kernel::{sim_hooks, time};
 use simurgh_log::{LogEvent, Promise, StreamEvent, StreamHead, Wish};
 use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::task::Poll;
@@ -143,13 +145,13 @@ impl PrimaryLink<'_> {
         splitter: &mut CommandSplitter,
         applier: &mut StreamApplier,
     ) -> Result<Applied, LinkError> {
-        let replication = &self.node.store.replication;
-        replication.note_applying(Some(self.epoch));
+        let role = RoleState::of(self.node);
+        role.note_applying(Some(self.epoch));
         let applied = self.apply_input(splitter, applier).await;
         if matches!(applied, Ok(Applied::UntilReportIsDue)) {
             self.note_heard();
         }
-        replication.note_applying(None);
+        role.note_applying(None);
         applied
     }
 
@@ -208,21 +210,11 @@ impl PrimaryLink<'_> {
 
     /// Tells the group whether this member can acknowledge.
     fn note_health(&self, progress: &MemberProgress, can_acknowledge: bool) {
-        let (store, pending) = (&self.node.store, self.input.len() as u64);
-        store.replication.update_upstream(self.epoch, |upstream| {
-            upstream.pending = pending;
-            if !can_acknowledge || self.is_killed() {
-                return;
-            }
-            upstream.in_step_ns = progress.awaited.map_or_else(time::monotonic_ns, |(_, since_ns)| since_ns);
-            if progress.has_caught_up && upstream.stage != UpstreamStage::Connected {
-                upstream.stage = UpstreamStage::Connected;
-                store.log.wakes_group.notify_one();
-            } else if matches!(upstream.stage, UpstreamStage::Sync { .. }) {
-                // A full sync has a longer time-out, which must not outlast it.
-                upstream.stage = UpstreamStage::Handshake;
-            }
-        });
+        let since_ns = progress.awaited.map_or_else(time::monotonic_ns, |(_, since_ns)| since_ns);
+        let in_step = LinkHealth::InStep { since_ns, has_caught_up: progress.has_caught_up };
+        if self.tell_applied(if can_acknowledge { in_step } else { LinkHealth::Unready }) {
+            self.node.store.log.wakes_group.notify_one();
+        }
     }
 
     async fn acknowledge(&mut self, progress: &mut MemberProgress, applied: u64, round: u64) -> Result<(), LinkError> {

@@ -10,11 +10,11 @@ use simurgh_kernel::net::NetStream;
 use simurgh_kernel::time;
 use simurgh_log::{Promise, Wish};
 use simurgh_node::Node;
+use simurgh_node::idle_sockets::MigrationTarget;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::secret::Secret;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::idle_sockets::MigrationTarget;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,13 +69,13 @@ impl Migration {
             }
         }
         if exchange.is_sent() {
-            node.store.replication.idle_sockets.keep(self.target.clone(), socket);
+            node.migration_sockets.keep(self.target.clone(), socket);
         }
         result
     }
 
     async fn open(&self, node: &Node) -> Result<NetStream, MigrationError> {
-        if let Some(socket) = node.store.replication.idle_sockets.take(&self.target) {
+        if let Some(socket) = node.migration_sockets.take(&self.target) {
             match self.greet(socket).await {
                 Err(MigrationError::Link { is_timeout: false, .. }) => {}
                 result => return result,

@@ -5,9 +5,10 @@ use super::primary_link::PrimaryLink;
 use simurgh_cluster::replication::PayloadFrame;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::Sync;
+use simurgh_kernel::time::seconds_since;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::snapshotter::sync_file_name;
-use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
+use simurgh_store::role::UpstreamStage;
 use std::io;
 use std::time::Duration;
 

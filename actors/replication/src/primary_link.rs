@@ -8,6 +8,9 @@ use super::outgoing::{connect_within, password_of, timeout_of, user_of};
 use super::parse_ahead::{BatchLookups, ParseAhead};
 use super::rewind::{Rewound, ask_for_fork};
 use super::undo::{TailUndo, UndoAttempts};
+use crate::role::news::{LinkHealth, PrimaryNews};
+use crate::role::provenance::Provenance;
+use crate::role::state::RoleState;
 use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{
     CommandSplitter, Greeting, HandshakeStep, MemberClaim, PeerError, ReplicaHandshake, take_line,
@@ -16,6 +19,7 @@ use simurgh_cluster::role::{Role, RoleEvent};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::sync::oneshot;
+use simurgh_kernel::time::seconds_since;
 use simurgh_kernel::{core, time};
 use simurgh_log::{Ancestry, AofStage, Fork, LogEvent, Promise, StreamEvent, StreamHead, fresh_id};
 use simurgh_node::Node;
@@ -26,9 +30,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::news::Topic;
-use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
-use simurgh_store::stream::provenance::Provenance;
-use simurgh_store::stream::role_messages::RoleMessage;
+use simurgh_store::role::{RoleMessage, UpstreamStage};
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -119,7 +121,7 @@ pub(super) struct PrimaryLink<'a> {
 
 impl Drop for PrimaryLink<'_> {
     fn drop(&mut self) {
-        self.node.store.replication.note_applying(None);
+        RoleState::of(self.node).note_applying(None);
         if let Some(client) = &self.client {
             self.node.forget_client(client);
         }
@@ -161,7 +163,7 @@ impl<'a> PrimaryLink<'a> {
                 match link.follow_as_member(applier()?).await? {}
             }
             link.synchronize(step, primary).await?;
-            link.note_provenance(Provenance::Stream(node.store.log.head().lineage.id));
+            link.tell(PrimaryNews::Provenance(Provenance::Stream(node.store.log.head().lineage.id)));
             match link.follow_stream(applier()?).await? {}
         };
         unless(killed, followed).await.unwrap_or(Err(LinkError::Killed))
@@ -169,10 +171,7 @@ impl<'a> PrimaryLink<'a> {
 
     async fn connect(order: &'a LinkOrder, undo_attempts: &'a mut UndoAttempts) -> Result<Self, LinkError> {
         let &LinkOrder { ref node, epoch, ref primary, member, .. } = order;
-        node.store.replication.update_upstream(epoch, |upstream| {
-            upstream.stage = UpstreamStage::Connecting;
-            upstream.attempts = (upstream.attempts.0 + 1, upstream.attempts.1 + 1);
-        });
+        RoleState::of(node).hear_primary(epoch, PrimaryNews::Connecting);
         let socket = connect_within(patience_of(node, member), node, primary).await?;
         let now_ns = time::monotonic_ns();
         Ok(Self {
@@ -306,13 +305,7 @@ impl<'a> PrimaryLink<'a> {
             self.awaits_save = self.awaits_save && self.node.store.has_save_ahead();
             let awaits_base = self.node.store.awaits_base();
             let awaits_files = self.awaits_save || awaits_base;
-            self.node.store.replication.update_upstream(self.epoch, |upstream| {
-                upstream.pending = self.input.len() as u64;
-                if !awaits_files && !self.is_killed() {
-                    upstream.stage = UpstreamStage::Connected;
-                    upstream.refusal.clear();
-                }
-            });
+            self.tell_applied(if awaits_files { LinkHealth::Unready } else { LinkHealth::Following });
             if let Some(ack) = applier.acknowledgement(seconds_since(self.sent_ns) >= 1, lacks_write).await
                 && self.sends_acks
             {
@@ -392,12 +385,22 @@ impl<'a> PrimaryLink<'a> {
         }
     }
 
-    pub fn is_killed(&self) -> bool {
+    fn is_killed(&self) -> bool {
         self.client.as_ref().is_some_and(|client| client.close_asap.load(Relaxed))
     }
 
+    pub fn tell(&self, news: PrimaryNews<'_>) {
+        RoleState::of(self.node).hear_primary(self.epoch, news);
+    }
+
+    /// Returns whether the link has come up by this.
+    pub fn tell_applied(&self, health: LinkHealth) -> bool {
+        let news = PrimaryNews::Applied { pending: self.input.len() as u64, health, is_killed: &|| self.is_killed() };
+        RoleState::of(self.node).hear_primary(self.epoch, news)
+    }
+
     pub fn set_stage(&self, stage: UpstreamStage) {
-        self.node.store.replication.update_upstream(self.epoch, |upstream| upstream.stage = stage);
+        self.tell(PrimaryNews::Reached(stage));
     }
 
     pub async fn send(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
@@ -433,10 +436,7 @@ impl<'a> PrimaryLink<'a> {
 
     pub fn note_heard(&mut self) {
         self.heard_ns = time::monotonic_ns();
-        self.node.store.replication.update_upstream(self.epoch, |upstream| {
-            upstream.heard_ns = self.heard_ns;
-            upstream.fed_ns = if self.is_fed { self.heard_ns } else { upstream.fed_ns };
-        });
+        self.tell(PrimaryNews::Heard { at_ns: self.heard_ns, is_fed: self.is_fed });
     }
 
     /// A snapshot may pause for long, also in a group.

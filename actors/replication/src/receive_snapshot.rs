@@ -10,6 +10,9 @@ use super::payload::{Payload, discard_payload, lacks_room_for_second_copy};
 use super::primary_link::PrimaryLink;
 use super::rewind::unload_member;
 use crate::role::change::{close_clients, retry_waits};
+use crate::role::news::PrimaryNews;
+use crate::role::provenance::Provenance;
+use crate::role::state::RoleState;
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
 use simurgh_kernel::{core, time};
 use simurgh_log::{Ancestry, LogEvent, Promise, StreamEvent, fresh_id};
@@ -19,12 +22,11 @@ use simurgh_protocol::planted;
 use simurgh_storage::Shard;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::loading::{LoadedData, Loader};
+use simurgh_store::persistence::old_data::{OldData, SharedOldData};
 use simurgh_store::persistence::snapshotter::SnapshotJob;
 use simurgh_store::persistence::unload::until_freed;
+use simurgh_store::role::UpstreamStage;
 use simurgh_store::shard::ShardMessage;
-use simurgh_store::stream::old_data::OldData;
-use simurgh_store::stream::peers::{Replication, UpstreamStage};
-use simurgh_store::stream::provenance::Provenance;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,22 +34,22 @@ use std::time::Duration;
 const TRUSTED_BYTES: u64 = 32 << 20;
 
 /// Makes clients get LOADING until it is dropped.
-struct LoadingGuard<'a>(&'a Replication);
+struct LoadingGuard<'a>(&'a SharedOldData);
 
 impl<'a> LoadingGuard<'a> {
-    fn new(replication: &'a Replication, mode: DisklessLoad, is_same_history: bool) -> Self {
-        replication.old_data.set(match mode {
+    fn new(old_data: &'a SharedOldData, mode: DisklessLoad, is_same_history: bool) -> Self {
+        old_data.set(match mode {
             DisklessLoad::Serve => OldData::Served,
             DisklessLoad::Swap if is_same_history => OldData::Restricted,
             DisklessLoad::Swap | DisklessLoad::Hide | DisklessLoad::Flush => OldData::Hidden,
         });
-        Self(replication)
+        Self(old_data)
     }
 }
 
 impl Drop for LoadingGuard<'_> {
     fn drop(&mut self) {
-        self.0.old_data.set(OldData::Served);
+        self.0.set(OldData::Served);
     }
 }
 
@@ -89,7 +91,7 @@ impl PrimaryLink<'_> {
     ) -> Result<(), LinkError> {
         let node = self.node;
         let store = &node.store;
-        let loading = LoadingGuard::new(&store.replication, mode, store.log.head().lineage.id == id);
+        let loading = LoadingGuard::new(store.old_data(), mode, store.log.head().lineage.id == id);
         if mode == DisklessLoad::Flush {
             self.keep_last_copy(id).await?;
             tracing::info!("Flushing the old data before the load");
@@ -105,7 +107,7 @@ impl PrimaryLink<'_> {
         tracing::info!("Loading the primary's snapshot");
         let loaded = self.load(payload).await?;
         let is_ours = loaded.origin.is_replicated.then_some(true);
-        store.replication.update_upstream(self.epoch, |upstream| upstream.is_ours = is_ours);
+        self.tell(PrimaryNews::Identified(is_ours));
         if loaded.origin.has_module_values && self.member.is_none() {
             // A stored series may leave this one setting to its server.
             ForeignPrimary { node, epoch: self.epoch }.judge_settings("ts-duplicate-policy").await?;
@@ -125,7 +127,7 @@ impl PrimaryLink<'_> {
     /// Sets the data aside if the stream `id` may lack it. If that fails, the sync does, and the data stays, unless it is a cache.
     async fn keep_last_copy(&mut self, id: ReplicationId) -> Result<(), LinkError> {
         let store = &self.node.store;
-        let provenance = store.replication.peers().upstream.as_ref().map(|upstream| upstream.provenance);
+        let provenance = RoleState::of(self.node).primary().map(|facts| facts.provenance);
         let own = store.log.head();
         let may_be_lost = provenance.is_some_and(|provenance| provenance.may_be_lost_to(&own, id, &self.ancestry));
         if !may_be_lost || store.log.status().is_in_group {
@@ -156,12 +158,8 @@ impl PrimaryLink<'_> {
                 )));
             }
         }
-        self.note_provenance(Provenance::Stream(id));
+        self.tell(PrimaryNews::Provenance(Provenance::Stream(id)));
         Ok(())
-    }
-
-    pub(super) fn note_provenance(&self, provenance: Provenance) {
-        self.node.store.replication.update_upstream(self.epoch, |upstream| upstream.provenance = provenance);
     }
 
     async fn load(&mut self, mut payload: Payload) -> Result<LoadedData, LinkError> {
@@ -229,7 +227,8 @@ pub(super) async fn replace_data(
         }
         store.log.tell(LogEvent::CopyReplaced);
     }
-    store.replication.forget_data(epoch, origin.is_none());
+    store.forget_data(&held, origin.is_none());
+    RoleState::of(node).hear_primary(epoch, PrimaryNews::DataReplaced);
     if origin.is_none_or(|origin| !origin.is_own) {
         store.outdate_snapshot(&loaded);
     }

@@ -17,9 +17,12 @@ use super::LinkError;
 use super::foreign_replica::StreamWatch;
 use super::link_pace::LinkPace;
 use super::member_feed::MemberFeed;
+use crate::role::news::ReplicaNews;
+use crate::role::state::RoleState;
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
+use simurgh_kernel::time::seconds_since;
 use simurgh_kernel::{core, time};
 use simurgh_log::{Ancestry, Promise, Sources, StreamEvent, StreamReader, SubscriptionEnd, WINDOW_BYTES};
 use simurgh_node::Node;
@@ -30,7 +33,7 @@ use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::snapshotter::SnapshotError;
-use simurgh_store::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
+use simurgh_store::role::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -44,8 +47,6 @@ const TICK: Duration = Duration::from_millis(100);
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 /// A snapshot that holds this much for a slow replica is cancelled, well before clients would have to wait for it.
 const HANDED_BYTES_MAX: u64 = simurgh_log::CONGESTED_BYTES as u64 / 2;
-/// How long full syncs go through a file after that. The replica asks again within seconds.
-const SYNC_BY_FILE_MS: i64 = 600_000;
 
 pub(super) struct ReplicaLink<'a> {
     pub node: &'a Arc<Node>,
@@ -56,6 +57,8 @@ pub(super) struct ReplicaLink<'a> {
     /// The snapshot that advances only as fast as this replica reads.
     pub snapshot: Option<Arc<SnapshotPlan>>,
     pub has_acknowledged: bool,
+    /// The highest offset that the replica has acknowledged.
+    applied: u64,
     pub feed: MemberFeed,
     /// For Redis or Valkey, which may lack commands.
     pub watch: Option<StreamWatch>,
@@ -87,6 +90,7 @@ pub(super) async fn serve_replica(
         reader: None,
         snapshot: None,
         has_acknowledged: false,
+        applied: 0,
         feed: MemberFeed::default(),
         is_streaming: false,
         pace: LinkPace::new(&node.store.log, client.id),
@@ -129,14 +133,14 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
     };
     client.is_replica.store(true, Relaxed);
     client.recount();
-    node.store.replication.attach_replica(client.id, replica);
+    RoleState::of(node).hear_replica(client.id, ReplicaNews::Attached(replica));
     tracing::info!("Replica {address} asks for synchronization");
     address
 }
 
 impl Drop for ReplicaLink<'_> {
     fn drop(&mut self) {
-        self.node.store.replication.detach_replica(self.client.id);
+        self.tell(ReplicaNews::Left);
         self.node.store.news.announce(Topic::Replicas);
     }
 }
@@ -157,7 +161,7 @@ impl ReplicaLink<'_> {
             self.send_snapshot().await?;
             // An index may have come while the snapshot was awaited.
             self.check_indexes().await?;
-            self.node.store.replication.hear_replica(self.client.id, |replica| replica.needs_full_sync = false);
+            self.tell(ReplicaNews::NeedsFullSync(false));
             tracing::info!("Synchronization with replica {address} succeeded");
         }
         if self.profile.snapshot_only { Ok(()) } else { self.send_stream().await }
@@ -287,8 +291,12 @@ impl ReplicaLink<'_> {
         is_replica && self.node.configuration.current().config.replication.throttle_bytes > 0
     }
 
+    pub fn tell(&self, news: ReplicaNews) {
+        RoleState::of(self.node).hear_replica(self.client.id, news);
+    }
+
     pub fn set_stage(&self, stage: ReplicaStage) {
-        self.node.store.replication.hear_replica(self.client.id, |replica| replica.stage = stage);
+        self.tell(ReplicaNews::Reached(stage));
         self.node.store.news.announce(Topic::Replicas);
     }
 
@@ -352,13 +360,9 @@ impl ReplicaLink<'_> {
     fn take_reports(&mut self) -> Result<(), PeerError> {
         while let Some(report) = ReplicaReport::take(&mut self.input)? {
             self.has_acknowledged |= report.applied.is_some();
-            let mut has_applied_more = false;
-            self.node.store.replication.hear_replica(self.client.id, |replica| {
-                has_applied_more = report.applied > Some(replica.applied);
-                replica.applied = replica.applied.max(report.applied.unwrap_or(0));
-                replica.synced = replica.synced.max(report.synced);
-            });
-            if has_applied_more {
+            self.tell(ReplicaNews::Acknowledged { applied: report.applied, synced: report.synced });
+            if let Some(applied) = report.applied.filter(|applied| *applied > self.applied) {
+                self.applied = applied;
                 self.pace.note_applied();
             }
             if let (Some(claim), Some(offset), Some(round)) = (self.profile.member, report.synced, report.round) {
@@ -389,8 +393,7 @@ impl ReplicaLink<'_> {
                 return Err(SnapshotError::Cancelled.into());
             }
             if plan.handed_bytes() > HANDED_BYTES_MAX {
-                let until_ns = time::monotonic_in(SYNC_BY_FILE_MS);
-                self.node.store.replication.syncs_by_file_until_ns.store(until_ns, Relaxed);
+                self.tell(ReplicaNews::TooSlowWithoutFile);
                 let why =
                     "it reads the snapshot too slowly for this rate of writes. Its next sync uses a temporary file";
                 return Err(LinkError::Refused(why.to_owned()));

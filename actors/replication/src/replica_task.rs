@@ -5,8 +5,8 @@ use simurgh_kernel::core;
 use simurgh_kernel::net::NetStream;
 use simurgh_node::Registered;
 use simurgh_protocol::acl::UserSeat;
+use simurgh_store::role::ReplicaCandidate;
 use simurgh_store::services;
-use simurgh_store::stream::peers::ReplicaCandidate;
 
 /// A connection that has asked for the stream.
 pub struct ReplicaConnection {

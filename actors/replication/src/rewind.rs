@@ -9,6 +9,8 @@ use super::history::check_epoch;
 use super::primary_link::{PrimaryLink, TICK};
 use super::receive_snapshot::{DataOrigin, replace_data};
 use super::{CORE, LinkError};
+use crate::role::news::PrimaryNews;
+use crate::role::state::RoleState;
 use simurgh_cluster::group::LinkReader;
 use simurgh_cluster::replication::{CommandSplitter, PeerError};
 use simurgh_kernel::{sim_hooks, time};
@@ -22,7 +24,6 @@ use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::cut_note::CutNote;
 use simurgh_store::persistence::unload::{find_offset, load_files, put_back, settle_files, unload, until_freed};
-use simurgh_store::stream::peers::Replication;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -107,7 +108,7 @@ impl Rewound {
         planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
         let note = CutNote { end, id: origin.id, offset: origin.offset };
         let is_noted = store.files.kept.note_cut(store, note).await;
-        forget_silence(&node.store.replication, epoch);
+        RoleState::of(node).hear_primary(epoch, PrimaryNews::LoadedFiles);
         let before_cut = [store.log.bytes_before(self.fork), self.select].concat();
         replace_data(node, epoch, loaded, Some(origin)).await?;
         store.log.tell_stream(StreamEvent::KeptBeforeCut(before_cut));
@@ -151,12 +152,7 @@ pub(super) async fn load_member(node: &Node, epoch: u64) -> Result<(), LinkError
     let loaded = load_files(&node.store, None).await?;
     let mut held = node.store.shards.suspend().await;
     check_epoch(&node.store, epoch)?;
-    forget_silence(&node.store.replication, epoch);
+    RoleState::of(node).hear_primary(epoch, PrimaryNews::LoadedFiles);
     put_back(&node.store, &mut held, loaded);
     Ok(())
-}
-
-/// The time of a load must not count against the primary.
-fn forget_silence(replication: &Replication, epoch: u64) {
-    replication.update_upstream(epoch, |upstream| upstream.fed_ns = time::monotonic_ns());
 }

@@ -5,6 +5,8 @@
 
 use super::LinkError;
 use super::replica_link::ReplicaLink;
+use crate::role::news::ReplicaNews;
+use crate::role::state::RoleState;
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
 use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::interruption::unless;
@@ -21,9 +23,8 @@ use simurgh_store::news::Topic;
 use simurgh_store::persistence::snapshotter::{
     SnapshotError, SnapshotShare, SnapshotTarget, SyncSnapshot, SyncTransfer, keyless_snapshot, sync_file_name,
 };
+use simurgh_store::role::{ReplicaStage, RoleMessage, SyncRequest};
 use simurgh_store::shard::AllShards;
-use simurgh_store::stream::peers::{ReplicaStage, SyncRequest};
-use simurgh_store::stream::role_messages::RoleMessage;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -42,7 +43,7 @@ impl<'a> ReplicaLink<'a> {
         let _small_pages = SmallPages::begin();
         Box::pin(self.refuse_if_unreadable()).await?;
         let is_diskless = self.node.configuration.current().config.replication.is_diskless
-            && time::monotonic_ns() >= self.node.store.replication.syncs_by_file_until_ns.load(Relaxed);
+            && !RoleState::of(self.node).syncs_by_file();
         if self.profile.filter != SnapshotFilter::Everything {
             self.send_keyless().await
         } else if self.profile.reads_eof && is_diskless {
@@ -51,8 +52,7 @@ impl<'a> ReplicaLink<'a> {
             let path = sync_file_name(self.client.id);
             let sent = self.send_through_file(&path).await;
             if matches!(sent, Err(LinkError::Snapshot(SnapshotError::Disk { .. }))) {
-                // Other replicas may be quick enough to need no file.
-                self.node.store.replication.syncs_by_file_until_ns.store(0, Relaxed);
+                self.tell(ReplicaNews::FileFailed);
             }
             let _ = self.node.store.disk.unlink(&path).await;
             sent
@@ -249,7 +249,7 @@ impl<'a> ReplicaLink<'a> {
         }
         store.files.index_end(&store.log);
         let head = self.reader.insert(store.log.read_after_snapshot(allows_zero)).head;
-        store.replication.role_actor.send_once(RoleMessage::BacklogStarted);
+        RoleState::of(self.node).mailbox().send_once(RoleMessage::BacklogStarted);
         sim_hooks::report_fact(|| HistoryOffered {
             id: head.lineage.id.to_string(),
             is_by_primary: !store.replication.is_replica(),
@@ -285,7 +285,7 @@ impl<'a> ReplicaLink<'a> {
 /// `repl-diskless-load` has dropped it, or if the server never had a backlog. A snapshot would give a history that no primary had.
 fn has_data(node: &Node) -> bool {
     let replication = &node.store.replication;
-    let is_flushed = replication.is_flushed();
+    let is_flushed = node.store.is_flushed();
     planted!(EmptySnapshot, let is_flushed = false);
     !is_flushed && (!replication.is_replica() || node.store.log.has_backlog())
 }

@@ -10,7 +10,7 @@ use simurgh_kernel::net::NetStream;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::{ConfigKey, HostPort};
-use simurgh_store::stream::peers::UpstreamStage;
+use simurgh_store::role::UpstreamStage;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -9,7 +9,8 @@
 //! | `routes` | the slots that a node of a cluster serves |
 //! | `shard` | the shard actor: its messages, its mailbox, and the hold of the request path |
 //! | `scripting`, `indexes` | script cache, function libraries, engines; search indexes and their feed |
-//! | `memory`, `stream` | the estimate of the memory in use; the stream of changes |
+//! | `memory` | the estimate of the memory in use |
+//! | `role` | what the role's actor publishes, and its messages |
 //! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
 //! | `verdict` | what a move of data would lose, and whether it may go on |
 //! | `services`, `news` | the supervision tree; waits for what actors publish |
@@ -26,10 +27,10 @@ pub mod log_host;
 pub mod memory;
 pub mod news;
 pub mod persistence;
+pub mod role;
 pub mod routes;
 pub mod scripting;
 pub mod services;
 pub mod shard;
 pub mod stats;
-pub mod stream;
 pub mod verdict;

@@ -13,7 +13,7 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::mistakes::EngineMistake;
 use simurgh_storage::Shard;
 use simurgh_storage::cold::audit_space;
-use simurgh_store::stream::old_data::OldData;
+use simurgh_store::persistence::old_data::OldData;
 use simurgh_system::Node;
 
 use super::disk::{SharedFaults, without_faults};
@@ -50,7 +50,7 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
             let is_calm =
                 if is_swarm { world.is_healed() } else { world.are_steps_over() || world.are_engines_spared() };
             let is_calm = is_calm || (has_bursts && random.chance(2));
-            has_served |= node.store.replication.old_data.get() == OldData::Served;
+            has_served |= node.store.old_data().get() == OldData::Served;
             let is_calm = is_calm || (!has_served && time::monotonic_ns() > patience_end_ns);
             Feature::FailingEngine.note_if(!is_calm && batches_one_in > 0);
             let mut faults = faults.lock().unwrap_or_else(PoisonError::into_inner);

@@ -38,8 +38,8 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("pubsub_patterns", node.observers.pubsub.count(SubscriptionKind::Pattern));
     lines.field("pubsubshard_channels", node.observers.pubsub.count(SubscriptionKind::ShardChannel));
     lines.zeros(&["latest_fork_usec", "total_forks"]);
-    lines.field("migrate_cached_sockets", node.store.replication.idle_sockets.count());
-    lines.field("slave_expires_tracked_keys", node.store.replication.local_expiries().len());
+    lines.field("migrate_cached_sockets", node.migration_sockets.count());
+    lines.field("slave_expires_tracked_keys", node.store.shards.context.local_expiries.all().len());
     let (defrag, current_ns) = (&node.stats.defrag, node.stats.defrag.current_ns(simurgh_kernel::time::monotonic_ns()));
     lines.field("active_defrag_hits", defrag.hits.get());
     lines.field("active_defrag_misses", defrag.misses.get());

@@ -3,8 +3,9 @@
 use super::{InfoSource, Lines};
 use simurgh_cluster::group::FailoverRules;
 use simurgh_cluster::role::Role;
+use simurgh_kernel::time::seconds_since;
 use simurgh_log::{Log, StreamHead};
-use simurgh_store::stream::peers::{ReplicaStage, Upstream, UpstreamStage, seconds_since};
+use simurgh_store::role::{ReplicaStage, Upstream, UpstreamStage};
 
 pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (store, live) = (&source.node.store, source.node.configuration.current());

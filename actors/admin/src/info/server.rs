@@ -40,7 +40,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("threads", node.process.cores);
     lines.field("shards", node.store.layout.shards);
     lines.field("io_threads_active", 0);
-    if let Some(wait) = node.store.replication.drain.running() {
+    if let Some(wait) = node.store.shutdown.drain.running() {
         lines.field("shutdown_in_milliseconds", wait.remaining_ms());
     }
     let listeners = [("listener0", "tcp", config.port), ("listener2", "tls", config.tls_port)];

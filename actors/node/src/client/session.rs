@@ -17,7 +17,7 @@ use simurgh_protocol::acl::AclRequest;
 use simurgh_protocol::command::{Command, CommandTraits, Origin};
 use simurgh_protocol::resp::Limits;
 use simurgh_store::configuration::ActiveSettings;
-use simurgh_store::stream::peers::ReplicaCandidate;
+use simurgh_store::role::ReplicaCandidate;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 

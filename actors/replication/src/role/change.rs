@@ -1,5 +1,6 @@
 //! Changes of role. The machine in `simurgh_cluster::role` decides, and this file performs its actions.
 
+use super::state::RoleState;
 use simurgh_cluster::role::{RoleAction, RoleEvent};
 use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_log::{Promise, StreamEvent};
@@ -13,22 +14,25 @@ use simurgh_store::configuration::Configuration;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::Demoted;
 use simurgh_store::news::Topic;
+use simurgh_store::role::RoleMessage;
 use simurgh_store::shard::AllShards;
-use simurgh_store::stream::role_messages::RoleMessage;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The only way in which the role changes.
-#[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
-pub(super) fn change_role(node: &Node, _held: &AllShards<'_>, event: RoleEvent) {
+pub(super) fn change_role(node: &Node, held: &AllShards<'_>, event: RoleEvent) {
     let was_primary = !node.store.replication.is_replica();
-    let actions = node.store.replication.advance_role(event);
+    let state = RoleState::of(node);
+    let actions = state.advance(event);
+    for action in actions.iter().filter(|action| matches!(action, RoleAction::Follow(_) | RoleAction::TakeWrites)) {
+        node.store.enter_epoch(held, *action == RoleAction::TakeWrites);
+    }
     for action in actions {
         perform(node, action);
     }
     if was_primary && node.store.replication.is_replica() {
         report_fact(|| Demoted);
     }
-    node.store.replication.role_actor.send_once(RoleMessage::RoleChanged);
+    state.mailbox().send_once(RoleMessage::RoleChanged);
     node.store.news.announce(Topic::State);
 }
 

@@ -1,6 +1,7 @@
 //! Does what the group has assigned to this node: lead an epoch, follow one, or stand still for an election.
 
 use super::change::{change_role, redirect_waits};
+use super::state::RoleState;
 use super::urgent_hold::hold_for_group;
 use crate::CORE;
 use crate::rewind::load_member;
@@ -138,8 +139,7 @@ fn lead(
 ) {
     let store = &node.store;
     assert!(!store.is_unloaded(), "a primary has its data");
-    #[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
-    store.replication.claim_epoch(None);
+    RoleState::of(node).claim_epoch(None);
     change_role(node, held, RoleEvent::GroupLeads);
     let after = store.log.head().place();
     let (start, first) = store.log.begin_epoch(group, epoch);
@@ -161,8 +161,7 @@ fn stop_writing(node: &Node, held: &AllShards<'_>, event: RoleEvent, claim: Opti
     }
     store.log.tell(LogEvent::Resigned);
     store.log.tell(LogEvent::EndDoubted { has_log: store.log.has_backlog() });
-    #[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
-    store.replication.claim_epoch(claim);
+    RoleState::of(node).claim_epoch(claim);
     change_role(node, held, event);
     store.log.tell_stream(StreamEvent::RelayBegun);
     doubt_open_writes(store);

@@ -1,6 +1,7 @@
 //! The wait of a FAILOVER for its target. Writes wait, so the offset stands still.
 
 use super::change::change_role;
+use super::state::RoleState;
 use simurgh_cluster::role::{FailoverOrder, Role, RoleEvent};
 use simurgh_kernel::time;
 use simurgh_node::Node;
@@ -8,7 +9,7 @@ use simurgh_protocol::config::HostPort;
 use simurgh_protocol::planted;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::role_messages::RoleMessage;
+use simurgh_store::role::RoleMessage;
 use std::sync::Arc;
 
 /// Tells the machine when a replica has reached the offset, or the time is over.
@@ -30,7 +31,7 @@ pub(super) async fn watch_failover(node: Arc<Node>, order: FailoverOrder) {
     if caught_up(&node.store, &order).is_none() {
         time::until_deadline(order.deadline_ns, news).await;
     }
-    node.store.replication.role_actor.send_once(RoleMessage::Tick);
+    RoleState::of(&node).mailbox().send_once(RoleMessage::Tick);
 }
 
 /// A replica that may take over, and has the whole stream.

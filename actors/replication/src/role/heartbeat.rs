@@ -1,9 +1,9 @@
 //! A primary's timers: PINGs for replicas, and the lifetime of the backlog.
 
 use simurgh_kernel::time;
+use simurgh_kernel::time::seconds_since;
 use simurgh_log::StreamEvent;
 use simurgh_node::Node;
-use simurgh_store::stream::peers::seconds_since;
 use std::time::Duration;
 
 const TICK: Duration = Duration::from_millis(250);

@@ -4,6 +4,9 @@
 //!
 //! | file | subject |
 //! | --- | --- |
+//! | `state` | the machine and the links, which it publishes as `Replication` |
+//! | `news` | what the links tell it |
+//! | `provenance` | whether a full sync may replace the data without a copy |
 //! | `change` | performs the machine's actions |
 //! | `duty`, `urgent_hold` | the role that a group assigns, and the suspension of the shards for it |
 //! | `failover` | the wait of a FAILOVER for its target |
@@ -13,6 +16,9 @@ pub(crate) mod change;
 pub(crate) mod duty;
 mod failover;
 mod heartbeat;
+pub(crate) mod news;
+pub(crate) mod provenance;
+pub(crate) mod state;
 pub(crate) mod urgent_hold;
 
 use crate::following::keep_following;
@@ -28,10 +34,12 @@ use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
+use simurgh_node::role::RoleOwner;
 use simurgh_store::news::Topic;
+use simurgh_store::role::{RoleMessage, RolePublisher};
 use simurgh_store::services;
 use simurgh_store::shard::AllShards;
-use simurgh_store::stream::role_messages::RoleMessage;
+use state::RoleState;
 use std::sync::Arc;
 
 struct RoleActor {
@@ -45,11 +53,16 @@ struct RoleActor {
     slots: SlotKeeper,
 }
 
+/// The state for a new node. It handles messages in their sender's thread, also before the actor has started.
+pub fn new_owner(publisher: RolePublisher) -> Arc<dyn RoleOwner> {
+    Arc::new(RoleState::new(publisher))
+}
+
 /// Starts the actor on `core`.
 pub fn start(node: &Arc<Node>, dispatch: Dispatch, core: &Core) {
     let (heartbeat, duties, slots) = Default::default();
     let actor = RoleActor { node: node.clone(), dispatch, link: None, timer: None, heartbeat, duties, slots };
-    let mailbox = &node.store.replication.role_actor;
+    let mailbox = RoleState::of(node).mailbox();
     mailbox.send_once(RoleMessage::RoleChanged);
     core.spawn(node.store.supervisor.actor(services::ROLE, mailbox, async { actor }));
 }
@@ -117,7 +130,7 @@ impl RoleActor {
             }
             Role::Primary => {
                 let pause = self.heartbeat.beat(&self.node);
-                pause.map(|pause| self.node.store.replication.role_actor.send_after(pause, RoleMessage::Tick))
+                pause.map(|pause| RoleState::of(&self.node).mailbox().send_after(pause, RoleMessage::Tick))
             }
             Role::Handing { .. } | Role::Replica(_) | Role::Idle => None,
         };

@@ -1,6 +1,7 @@
 //! Takes all shards for a decision of the group, which must not wait for a script.
 
 use super::change::close_all_clients;
+use super::state::RoleState;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_store::control::pause::WriteFence;
@@ -23,7 +24,7 @@ pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
         let patience = Duration::from_millis(std::mem::replace(&mut patience_ms, timeout_ms));
         if let Ok(held) = time::timeout(patience, &mut hold).await {
             if !store.replication.is_replica() {
-                store.replication.note_applying(None);
+                RoleState::of(node).note_applying(None);
             }
             return held;
         }
@@ -31,7 +32,7 @@ pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
         let own_epoch = led.or(store.replication.peers().member.map(|claim| claim.epoch));
         let Some(view) = node.group.view().filter(|view| Some(view.epoch) != own_epoch) else { continue };
         if led.is_some() {
-            store.replication.note_applying(Some(store.replication.epoch()));
+            RoleState::of(node).note_applying(Some(store.replication.epoch()));
         }
         for kind in [ScriptKind::Eval, ScriptKind::Function] {
             if node.scripting.running.kill(kind).is_ok() {

@@ -2,6 +2,7 @@
 
 pub mod debug;
 pub mod departure;
+pub mod drain;
 pub mod group;
 pub mod idleness;
 pub mod pause;

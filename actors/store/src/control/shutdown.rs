@@ -1,6 +1,7 @@
 //! The request to stop a node, and how far the stop has come.
 
 use super::departure::Departure;
+use super::drain::Drain;
 use crate::news::{News, Topic};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 #[derive(Debug, Default)]
 pub struct Shutdown {
     pub departure: Departure,
+    pub drain: Drain,
     asked: AtomicBool,
     forced: AtomicBool,
     has_suspended_script: AtomicBool,

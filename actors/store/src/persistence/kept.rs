@@ -8,6 +8,7 @@ use super::cut_note::CutNote;
 use super::manifest_file::AofFiles;
 use super::offline::date_of;
 use super::{AofLocation, Store};
+use simurgh_cluster::group::{GroupView, LogEnd};
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, Notify};
@@ -91,6 +92,8 @@ pub struct KeptLog {
     /// When the last file was replaced that has gone before the end of its retention, or when the last gap ended. Otherwise 0.
     cut_short_s: AtomicU64,
     lacks_timestamps: AtomicBool,
+    /// In a group: the shortest log that another node has synced.
+    slowest_member: Lock<Option<LogEnd>>,
 }
 
 fn now_s() -> u64 {
@@ -115,6 +118,16 @@ impl KeptLog {
     pub fn oldest_restorable_s(&self, store: &Store) -> u64 {
         let is_restorable = store.log.status().stage == AofStage::On && !self.lacks_timestamps.load(Relaxed);
         if is_restorable { self.oldest_s.load(Relaxed) } else { 0 }
+    }
+
+    /// Keeps the whole log for the other nodes of the group. Until they are heard, they may lack anything.
+    pub fn expect_members(&self) {
+        *self.slowest_member.lock() = Some(LogEnd::default());
+    }
+
+    /// Learns how much of the log the other nodes of the group need.
+    pub fn note_group(&self, view: &GroupView) {
+        *self.slowest_member.lock() = view.shortest_log();
     }
 
     pub(super) fn note_timestamps(&self, is_on: bool) {
@@ -320,7 +333,7 @@ fn is_lacked(store: &Store, file: KeptFile) -> bool {
     let is_unbroken = stream.verbatim_from.map_or(!stream.is_relay, |from| from < file.end_offset);
     let can_serve = log.has_backlog() && is_unbroken;
     let slowest_replica = store.replication.peers().slowest_offset(seconds_max);
-    let slowest_member = store.replication.peers().slowest_member;
+    let slowest_member = *store.files.kept.slowest_member.lock();
     let slowest = slowest_member.map(|end| log.shared_with(end)).into_iter().chain(slowest_replica).min();
     can_serve && now_s().saturating_sub(file.replaced_s) < seconds_max && slowest.is_some_and(|at| at < file.end_offset)
 }

@@ -61,7 +61,7 @@ async fn load(store: &Arc<Store>, config: &Config) -> Result<(Option<LogFile>, S
     held.send(ShardMessage::Load(loaded));
     // A backlog shows that the files come from a sync, also if the primary had no keys. A member follows its group's rules.
     let is_new = !store.has_any_data(keys) && !store.log.has_backlog() && !store.loading.is_member.load(Relaxed);
-    store.replication.old_data.set_absent(is_new && store.replication.is_replica() && !store.log.status().is_in_group);
+    store.old_data().set_absent(is_new && store.replication.is_replica() && !store.log.status().is_in_group);
     // The replicas of this primary still have the keys that expired while it was down, so the deletions join the stream.
     if file.is_none() && store.log.has_backlog() && !store.configuration.current().config.import_mode {
         let mut expired = 0;

@@ -7,11 +7,12 @@ use super::snapshotter::replay_cost::ReplayCost;
 use crate::control::pause::WriteFence;
 use crate::news::Topic;
 use crate::persistence::Store;
-use crate::stream::peers::{AttachedReplica, seconds_since};
+use crate::role::AttachedReplica;
 use simurgh_cluster::group::{FailoverRules, HANDOVER_TIMEOUTS};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
+use simurgh_kernel::time::seconds_since;
 use simurgh_log::AofStage;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::planted;
@@ -90,7 +91,7 @@ impl Store {
             self.shutdown.departure.take_back();
         }
         // A stop that began after SHUTDOWN ABORT needs the fence.
-        if !stops && self.replication.drain.running().is_none() {
+        if !stops && self.shutdown.drain.running().is_none() {
             self.pause.lift_fence(WriteFence::Shutdown);
         }
         stops
@@ -103,14 +104,14 @@ impl Store {
         if !FailoverRules::of(&live.config).is_asynchronous || !self.log.progress().leads_others {
             return true;
         }
-        let wait = self.replication.drain.join(live.config.replication.shutdown_seconds);
+        let wait = self.shutdown.drain.join(live.config.replication.shutdown_seconds);
         self.pause.raise_fence(WriteFence::Shutdown);
         if pace == StopPace::Signalled {
             self.request_acks(self.log.head().offset);
             // A successor that stopped a moment later would have writes that this node lacks, and the group could not start without it.
             let _ = time::timeout(SIGNAL_SPREAD, self.news.until(Topic::Replicas, || wait.is_aborted())).await;
         }
-        self.replication.drain.finish(&wait)
+        self.shutdown.drain.finish(&wait)
     }
 
     /// The primary of a group finds a successor first, so that no client waits for its last snapshot.
@@ -133,7 +134,7 @@ impl Store {
         if seconds == 0 || self.replication.is_replica() || !self.replication.peers().replicas.values().any(&counts) {
             return true;
         }
-        let wait = self.replication.drain.join(seconds);
+        let wait = self.shutdown.drain.join(seconds);
         self.pause.raise_fence(WriteFence::Shutdown);
         // Writes under way end first. A script that does not end must not prevent the stop.
         let _ = time::timeout(Duration::from_secs(1), self.shards.until_requests_end()).await;
@@ -150,12 +151,12 @@ impl Store {
         if time::timeout(patience, over).await.is_err() {
             tracing::warn!("Stopping although a replica lacks the latest writes after shutdown-timeout seconds");
         }
-        self.replication.drain.finish(&wait)
+        self.shutdown.drain.finish(&wait)
     }
 
     /// Ends the wait of a stop for its replicas. Returns false if there is none.
     pub fn abort_drain(&self) -> bool {
-        let was_running = self.replication.drain.abort();
+        let was_running = self.shutdown.drain.abort();
         self.news.announce(Topic::Replicas);
         was_running
     }

@@ -1,6 +1,7 @@
 //! The data of a node: its shards in memory, their stream of changes, and their files.
 
 use super::manifest_file::AofFiles;
+use super::replacement::Replacement;
 use super::snapshotter::Snapshots;
 use crate::configuration::Configuration;
 use crate::control::idleness::Idleness;
@@ -12,14 +13,15 @@ use crate::memory::reaper::Reaper;
 use crate::news::{News, Topic};
 use crate::persistence::engine::{OpenedEngine, StorageEngine};
 use crate::persistence::loading::LoadProgress;
+use crate::role::{Replication, RolePublisher};
 use crate::scripting::Scripting;
 use crate::services;
 use crate::shard::census::LastVisits;
 use crate::shard::context::ShardContext;
-use crate::shard::{ShardMailbox, ShardMessage};
+use crate::shard::local_expiries::LocalExpiries;
+use crate::shard::{AllShards, ShardMailbox, ShardMessage};
 use crate::stats::Stats;
 use crate::stats::allocator::Allocator;
-use crate::stream::peers::Replication;
 use simurgh_kernel::actor::{ServiceFigures, Supervisor};
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::queued_lock::Tuning;
@@ -32,7 +34,7 @@ use simurgh_storage::cold::Tier;
 use simurgh_storage::{KeyHasher, Layout};
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// How many shards each thread gets, so that two threads seldom meet at one.
@@ -53,6 +55,11 @@ pub struct Store {
     pub memory: Arc<Gauge>,
     pub log: Arc<Log>,
     pub replication: Arc<Replication>,
+    /// `None` once a node has taken it. A store without a node keeps the role of its configuration.
+    role_publisher: Option<RolePublisher>,
+    /// A GETACK follows every offset below this.
+    acks_asked_at: AtomicU64,
+    pub(super) replacement: Replacement,
     /// The data folder.
     pub disk: Arc<dyn Disk>,
     /// `None` if all data is in memory.
@@ -92,6 +99,7 @@ impl Store {
         let stats = Arc::new(Stats::new(cores));
         let news = Arc::<News>::default();
         let log = Arc::new(Log::new(BacklogLimits::of(config), settings.renames(), cores, news.clone()));
+        let role_publisher = RolePublisher::new(config.replication.primary.clone());
         let parts = ShardContext {
             layout: layout.clone(),
             reaper: Reaper::start(memory.clone(), stats.clone())?,
@@ -99,12 +107,13 @@ impl Store {
             stats,
             configuration: Arc::new(Configuration::new(settings, news.clone())),
             indexes: Arc::new(Indexes::new(cores, config.cluster.is_some())),
-            replication: Arc::new(Replication::new(config.replication.primary.clone())),
+            replication: role_publisher.published().clone(),
             pause: Arc::new(Pause::new(news.clone())),
             shutdown: Arc::new(Shutdown::new(news.clone())),
             debug: Arc::default(),
             idleness: Idleness::new(news.clone()),
             last_visits: LastVisits::new(shards),
+            local_expiries: LocalExpiries::default(),
             committer: None,
             seed,
         };
@@ -114,6 +123,9 @@ impl Store {
             memory: parts.memory.clone(),
             log,
             replication: parts.replication.clone(),
+            role_publisher: Some(role_publisher),
+            acks_asked_at: AtomicU64::new(0),
+            replacement: Replacement::default(),
             disk,
             engine: None,
             files: AofFiles::default(),
@@ -137,6 +149,19 @@ impl Store {
     /// The shards of a store that nobody shares yet.
     pub fn unshared_shards(&mut self) -> &mut ShardMailbox {
         Arc::get_mut(&mut self.shards).expect("no task has the shards before it has the store")
+    }
+
+    /// The right to change the role. Only the node's constructor has `&mut self`, so no other code gets it.
+    pub fn take_role_publisher(&mut self) -> RolePublisher {
+        self.role_publisher.take().expect("a store has one node")
+    }
+
+    /// The role's actor has published another primary, or none.
+    pub fn enter_epoch(&self, _all: &AllShards<'_>, is_primary: bool) {
+        self.acks_asked_at.store(0, Ordering::Relaxed);
+        if is_primary {
+            self.replacement.give_up();
+        }
     }
 
     /// The secret of the hash that places keys. An upgrade passes it on, so that SCAN cursors stay valid.
@@ -208,7 +233,7 @@ impl Store {
     /// Asks replicas to acknowledge now, unless such a request already follows `offset`.
     pub fn request_acks(&self, offset: u64) {
         let has_replicas = !self.replication.peers().replicas.is_empty();
-        if has_replicas && self.replication.asked_at.fetch_max(offset + 1, Ordering::AcqRel) <= offset {
+        if has_replicas && self.acks_asked_at.fetch_max(offset + 1, Ordering::AcqRel) <= offset {
             self.log.append_transient(None, &[b"REPLCONF", b"GETACK", b"*"]);
         }
     }

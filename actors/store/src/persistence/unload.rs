@@ -17,24 +17,7 @@ use simurgh_storage::aof::manifest::FileKind;
 use simurgh_storage::aof::mark::StreamMark;
 use simurgh_storage::aof::seek::{OffsetSearch, Sought};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
-
-impl Store {
-    /// Whether this member's data is only in its files.
-    pub fn is_unloaded(&self) -> bool {
-        self.replication.is_unloaded.load(Acquire)
-    }
-
-    /// Whether INFO and the probes show the node as loading.
-    pub fn shows_as_loading(&self) -> bool {
-        self.loading.is_loading() || self.replication.old_data.is_hidden() || self.is_unloaded()
-    }
-
-    /// Whether a snapshot would replace the only copy of the data with nothing.
-    pub(super) fn has_data_only_in_files(&self) -> bool {
-        self.is_unloaded() || self.replication.is_flushed()
-    }
-}
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
 
 /// Waits on `core` until the files hold the whole stream, which stands still. Returns false if they cannot do so now.
 pub async fn settle_files(store: &Store, core: usize) -> bool {
@@ -63,7 +46,7 @@ pub fn unload(store: &Store, held: &mut AllShards<'_>) {
     }
     sometimes!(Unloaded);
     store.log.tell(LogEvent::CopyLost);
-    store.replication.is_unloaded.store(true, Release);
+    store.replacement.set_unloaded(true);
     held.send(ShardMessage::Replace(Shard::all(&store.layout)));
     store.news.announce(Topic::State);
 }
@@ -78,7 +61,7 @@ pub async fn until_freed(store: &Arc<Store>) {
 
 /// Takes back what [`load_files`] has read to the end.
 pub fn put_back(store: &Arc<Store>, held: &mut AllShards<'_>, loaded: LoadedData) {
-    if store.replication.is_unloaded.swap(false, AcqRel) {
+    if store.replacement.set_unloaded(false) {
         sometimes!(LoadedAgain);
         planted!(StaysUnloaded, return);
         held.send(ShardMessage::Replace(loaded.shards));

@@ -1,6 +1,7 @@
 //! The parts of a node that the handlers of a shard use.
 
 use super::census::LastVisits;
+use super::local_expiries::LocalExpiries;
 use crate::configuration::{ActiveSettings, Configuration};
 use crate::control::debug::DebugSwitches;
 use crate::control::idleness::Idleness;
@@ -9,8 +10,8 @@ use crate::control::shutdown::Shutdown;
 use crate::indexes::Indexes;
 use crate::memory::gauge::Gauge;
 use crate::memory::reaper::Reaper;
+use crate::role::Replication;
 use crate::stats::Stats;
-use crate::stream::peers::Replication;
 use simurgh_storage::{Effects, Layout, Random, Shard, Shards};
 use std::sync::{Arc, Weak};
 
@@ -39,6 +40,7 @@ pub struct ShardContext {
     pub debug: Arc<DebugSwitches>,
     pub idleness: Idleness,
     pub last_visits: LastVisits,
+    pub local_expiries: LocalExpiries,
     /// `None` in an offline tool.
     pub(crate) committer: Option<Weak<dyn Committer>>,
     /// Seeds every random generator of the node.

@@ -3,7 +3,7 @@
 use super::context::ShardContext;
 use super::{Effort, ShardMailbox, ShardMessage};
 use crate::control::idleness::HORIZON_MS;
-use crate::stream::peers::LocalKey;
+use crate::shard::local_expiries::LocalKey;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::Need;
@@ -58,11 +58,11 @@ pub async fn round_of_producers(shards: &Arc<ShardMailbox>) {
 
 /// Goes over the keys after `cursor` that clients have written on this replica. The primary sends no DEL for them.
 async fn round_of_local_keys(shards: &Arc<ShardMailbox>, cursor: &mut Option<LocalKey>) {
-    let ShardContext { layout, replication, .. } = &shards.context;
+    let ShardContext { layout, local_expiries, .. } = &shards.context;
     let step = Knob::LocalExpiryStep.or(LOCAL_STEP_KEYS);
     for _ in 0..LOCAL_STEPS {
         let after = (cursor.take().map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        let keys: Vec<_> = replication.local_expiries().range(after).take(step).map(|(key, _)| key.clone()).collect();
+        let keys: Vec<_> = local_expiries.all().range(after).take(step).map(|(key, _)| key.clone()).collect();
         *cursor = keys.get(step - 1).cloned();
         let mut by_shard: BTreeMap<usize, Vec<LocalKey>> = BTreeMap::new();
         for key in &keys {
@@ -71,7 +71,7 @@ async fn round_of_local_keys(shards: &Arc<ShardMailbox>, cursor: &mut Option<Loc
         for (index, keys) in by_shard {
             shards.tell(index, ShardMessage::ExpireLocal(keys), Effort::steps(1)).await;
         }
-        if keys.iter().filter(|key| !replication.local_expiries().contains_key(key)).count() < step / 4 {
+        if keys.iter().filter(|key| !local_expiries.all().contains_key(key)).count() < step / 4 {
             return;
         }
         core::yield_now().await;
@@ -131,7 +131,7 @@ pub(super) fn remove_local(cx: &ShardContext, shards: &mut dyn Shards, index: us
     if cx.pause.stops_expiry() || database.load(&key, Need::Head).is_err() {
         return;
     }
-    let noted = cx.replication.local_expiries().get(local).copied().filter(|_| cx.replication.is_replica());
+    let noted = cx.local_expiries.all().get(local).copied().filter(|_| cx.replication.is_replica());
     let stored = database.get(&key).and_then(|entry| entry.expires_at());
     if let Some(at) = noted.filter(|_| noted == stored) {
         if at > time::wall_ms() {
@@ -142,5 +142,5 @@ pub(super) fn remove_local(cx: &ShardContext, shards: &mut dyn Shards, index: us
             remove_expired(shard, effects, live.storage.events, local.database, &key);
         });
     }
-    cx.replication.note_local_expiry(local.clone(), None);
+    cx.local_expiries.note(local.clone(), None);
 }

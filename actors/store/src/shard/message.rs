@@ -13,7 +13,7 @@ use super::pages::PageRound;
 use super::prefixes::PrefixCount;
 use super::snapshot::SnapshotCut;
 use crate::indexes::VersionOffer;
-use crate::stream::peers::LocalKey;
+use crate::shard::local_expiries::LocalKey;
 use simurgh_cluster::SlotSet;
 use simurgh_search::Catalog;
 use simurgh_storage::cold::{EncodedChange, LeftoverSweep, LoadError, Space, UnreadKey, ValuePin};

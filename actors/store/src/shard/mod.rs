@@ -22,6 +22,7 @@ pub mod eviction;
 pub mod expiry;
 pub mod hold;
 pub mod key_dump;
+pub mod local_expiries;
 mod mailbox;
 mod message;
 pub mod owed_turns;

@@ -10,10 +10,10 @@ use simurgh_node::Node;
 use simurgh_node::execution::eviction::keep_room;
 use simurgh_node::observers::NO_CLIENT;
 use simurgh_store::scripting::engines::tidy_engines;
+use simurgh_store::shard::local_expiries::LocalKey;
 use simurgh_store::shard::prefixes::PrefixCount;
 use simurgh_store::shard::{Effort, ShardMessage, defrag, expiry};
 use simurgh_store::stats::samples::Sample;
-use simurgh_store::stream::peers::LocalKey;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -82,7 +82,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
             state.container.look(node, state.second);
             tidy_scripting(node);
             defrag::begin_if_due(shards);
-            node.store.replication.idle_sockets.close_unused();
+            node.migration_sockets.close_unused();
         }
     }
     node.stats.cron_ns.add(time::monotonic_ns() - began_ns);

@@ -59,7 +59,7 @@ impl StartingNode {
         engine.into_iter().for_each(|engine| store.set_engine(engine));
         let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
         let process = NodeProcess { run_id, started_ms, cores: core_count, config_file, configure_log };
-        let node = Node::new(store, process, audit);
+        let node = Node::new(store, process, audit, simurgh_replication::role::new_owner);
         node.store.memory.measure_startup();
         let start = |name, index| Core::start(name, index).map_err(StartError::Thread);
         let cores = Arc::new((0..core_count).map(|index| start("core", index)).collect::<Result<Vec<_>, _>>()?);

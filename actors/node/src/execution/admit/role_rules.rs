@@ -6,7 +6,7 @@ use simurgh_log::{CopyState, Promise};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, Senders};
 use simurgh_scripting::ScriptFlags;
-use simurgh_store::stream::old_data::OldData;
+use simurgh_store::persistence::old_data::OldData;
 
 const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write against a read only replica.");
 const NO_REPLICAS: CommandError = CommandError::Text("NOREPLICAS Not enough good replicas to write.");
@@ -32,18 +32,18 @@ pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
 /// and a run of commands asks once for all of them.
 #[inline]
 pub(super) fn is_unhindered_primary(session: &Session) -> bool {
-    let replication = &session.node.store.replication;
-    !replication.is_replica()
-        && !replication.may_await_base()
+    let store = &session.node.store;
+    !store.replication.is_replica()
+        && !store.may_await_base()
         && session.live.config.replication.replicas_min == 0
-        && replication.old_data.get() == OldData::Served
+        && store.old_data().get() == OldData::Served
 }
 
 /// Whether any rule of this file or of `routing.rs` may refuse a command.
 #[inline]
 pub(super) fn has_role_rules(session: &Session) -> bool {
-    let replication = &session.node.store.replication;
-    replication.is_replica() | replication.may_await_base() | session.live.config.restricts_primary
+    let store = &session.node.store;
+    store.replication.is_replica() | store.may_await_base() | session.live.config.restricts_primary
 }
 
 /// Whether this node takes a write in its role.
@@ -98,7 +98,7 @@ pub(super) fn may_see_copy(session: &Session) -> bool {
 
 /// Whether the command is refused until the primary's snapshot is loaded.
 pub(super) fn must_await_snapshot(session: &Session, command: Command) -> bool {
-    let old_data = session.node.store.replication.old_data.get();
+    let old_data = session.node.store.old_data().get();
     old_data != OldData::Served && session.commands_run_by(command).any(|command| old_data.refuses(command))
 }
 

@@ -8,7 +8,7 @@ use simurgh_protocol::command::{Command, CommandFlags, KeyFlags, Lookup, keys, l
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
 use simurgh_storage::{Effects, Shards};
-use simurgh_store::stream::peers::LocalKey;
+use simurgh_store::shard::local_expiries::LocalKey;
 
 impl Node {
     /// Notes the expiry of each key that the records of a local write have changed.
@@ -44,7 +44,7 @@ impl Node {
             return;
         }
         let at_ms = shards.shard(index).database(local.database).get(&key).and_then(|entry| entry.expires_at());
-        self.store.replication.note_local_expiry(local, at_ms);
+        self.store.shards.context.local_expiries.note(local, at_ms);
     }
 }
 

@@ -56,7 +56,7 @@ impl Client {
             let is_pfcount = command == Command::Data(simurgh_protocol::command::DataCommand::Pfcount);
             if is_pfcount && !self.session.rules.is_relayed && self.node.store.log.stream().is_relay {
                 let (database, name) = (self.session.database, args.at(1).into());
-                self.node.note_local_key(simurgh_store::stream::peers::LocalKey { database, name }, shards);
+                self.node.note_local_key(simurgh_store::shard::local_expiries::LocalKey { database, name }, shards);
             }
         });
         if self.script.attempt.is_abandoned() || self.runs_again() {

@@ -131,7 +131,7 @@ impl Snapshotter {
 }
 
 fn due(store: &Store, delays_rewrite: bool) -> Option<SnapshotJob> {
-    let is_stopping = store.shutdown.is_asked() || store.replication.drain.running().is_some();
+    let is_stopping = store.shutdown.is_asked() || store.shutdown.drain.running().is_some();
     if is_stopping || store.loading.is_loading() || store.has_data_only_in_files() {
         return None;
     }

@@ -16,7 +16,6 @@ use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::rdb::write::RdbWriter;
 use simurgh_storage::snapshot::RdbDialect;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 const SYNC_FILE_PREFIX: &str = "temp-full-sync-";
 
@@ -85,17 +84,14 @@ impl Store {
         let needs_new_base = self.log.status().stage != AofStage::Off;
         planted!(StaleFile | GapAfterSnapshot, let needs_new_base = false);
         if needs_new_base {
-            let _peers = self.replication.peers();
-            self.disable_aof(held);
-            self.enable_aof(held);
-            self.replication.await_base();
+            self.renew_base(held);
         }
         self.log.tell_stream(StreamEvent::Replaced { id, offset, database: loaded.origin.database });
         if loaded.left_out > 0 {
             self.log.tell_stream(StreamEvent::WritesDropped(loaded.left_out));
         }
         self.stats.changes.add(1);
-        self.replication.is_unloaded.store(false, Ordering::Release);
+        self.replacement.set_unloaded(false);
         held.send(ShardMessage::Replace(loaded.shards));
         loaded.definitions.install();
         self.want_checkpoint();
@@ -124,16 +120,5 @@ impl Store {
     pub fn has_save_ahead(&self) -> bool {
         let state = self.snapshots.status();
         state.save_scheduled && state.saves.is_ok() || state.is_active(SnapshotJob::Save)
-    }
-
-    /// Whether the append-only file still holds the data from before a full sync.
-    pub fn awaits_base(&self) -> bool {
-        let awaits = &self.replication.awaits_base;
-        if awaits.load(Ordering::Acquire) {
-            // The lock keeps this from clearing the flag of a newer sync.
-            let _peers = self.replication.peers();
-            awaits.store(self.log.status().stage.lacks_base(), Ordering::Release);
-        }
-        awaits.load(Ordering::Acquire)
     }
 }

@@ -68,7 +68,7 @@ impl NodeImage {
         let (file, sealer) = self.open_aof(&store, sink.is_some()).await?;
         starting.listen(Vec::new())?;
         if config.append_only && file.is_none() {
-            store.replication.await_base();
+            store.await_base();
         }
         self.fill(&store, sink).await;
         // A process that was killed may have left these.
@@ -98,7 +98,7 @@ impl NodeImage {
         held.send(ShardMessage::Load(std::mem::take(&mut self.shards)));
         store.scripting.take_from(&self.store.scripting);
         store.indexes.install(self.store.indexes.index_set().catalog.clone());
-        store.replication.take_local_expiries(&self.store.replication);
+        store.shards.context.local_expiries.take_from(&self.store.shards.context.local_expiries);
         store.memory.inherit_startup(&self.store.memory);
         store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
         store.stats.changes.add(self.unsaved_changes);

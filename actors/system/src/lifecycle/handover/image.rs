@@ -11,7 +11,7 @@ use simurgh_scripting::{Script, sha1_hex};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::persistence::Store;
-use simurgh_store::stream::peers::LocalKey;
+use simurgh_store::shard::local_expiries::LocalKey;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 
@@ -89,7 +89,7 @@ impl NodeImage {
             self.stream.ancestry.to_string().into_bytes(),
             number(self.stream.dropped_writes),
         ];
-        for (key, at_ms) in self.store.replication.local_expiries().iter().take(LOCAL_EXPIRIES_MAX) {
+        for (key, at_ms) in self.store.shards.context.local_expiries.all().iter().take(LOCAL_EXPIRIES_MAX) {
             counters.extend([number(key.database as u64), key.name.to_vec(), number(*at_ms)]);
         }
         let mut records = vec![
@@ -130,7 +130,7 @@ impl NodeImage {
                 while words.has_more() {
                     let database = words.number()?;
                     let key = LocalKey { database, name: words.word()?.into() };
-                    self.store.replication.note_local_expiry(key, Some(words.number()?));
+                    self.store.shards.context.local_expiries.note(key, Some(words.number()?));
                 }
             }
             ("aof", _) => {

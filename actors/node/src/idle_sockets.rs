@@ -1,9 +1,8 @@
 //! Connections to other servers, kept for the next MIGRATE or the next query that several groups answer.
 
-use super::peers::seconds_since;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::NetStream;
-use simurgh_kernel::time;
+use simurgh_kernel::time::{self, seconds_since};
 use simurgh_protocol::config::HostPort;
 use std::collections::VecDeque;
 

@@ -5,7 +5,7 @@ use simurgh_storage::lineage::ReplicationId;
 
 /// How a replica's data relates to its primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Provenance {
+pub(crate) enum Provenance {
     /// It was loaded at the start, and the primary has not been heard since.
     Unknown,
     /// It is a former primary's, and REPLICAOF has asked for it to be replaced.

@@ -1,7 +1,7 @@
 //! The wait of a stop for its replicas. Stops that overlap share one wait, so they have one deadline and one SHUTDOWN ABORT ends all.
 
-use super::peers::monotonic_ms;
 use simurgh_kernel::lock::Lock;
+use simurgh_kernel::time::monotonic_ms;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
