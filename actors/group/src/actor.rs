@@ -4,10 +4,10 @@
 //! The node falls silent then, and the others take it for lost.
 
 use super::bus::{Bus, Dialers, Recognition};
-use super::data_status::DataWatch;
+use super::host::GroupHost;
 use super::lease::Lease;
 use super::state_file::StateFile;
-use super::{agreed, former_primary, relay, settings, users};
+use super::{agreed, relay, settings};
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
 use simurgh_cluster::group::{
     Duty, GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, STATE_FILE, SavedState,
@@ -17,14 +17,16 @@ use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, broadcast, oneshot};
 use simurgh_kernel::time::monotonic_ms;
 use simurgh_kernel::{core, random, sim_hooks, time};
-use simurgh_log::LogEvent;
+use simurgh_log::{Log, LogEvent};
 use simurgh_node::Node;
-use simurgh_node::observers::pubsub::Publisher;
-use simurgh_store::control::group::{GroupMessage, LoadedData, OrderOutcome};
-use simurgh_store::control::pause::WriteFence;
+use simurgh_store::configuration::Configuration;
+use simurgh_store::control::group::{GroupHandle, GroupMessage, LoadedData, OrderOutcome};
+use simurgh_store::control::pause::{Pause, WriteFence};
+use simurgh_store::control::shutdown::Shutdown;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
-use simurgh_store::role::RoleMessage;
+use simurgh_store::persistence::manifest_file::AofFiles;
+use simurgh_store::role::{Replication, RoleMessage};
 use simurgh_store::services;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -52,9 +54,16 @@ struct Step {
 }
 
 pub(super) struct GroupActor {
-    node: Arc<Node>,
+    group: Arc<GroupHandle>,
+    configuration: Arc<Configuration>,
+    log: Arc<Log>,
+    files: Arc<AofFiles>,
+    pause: Arc<Pause>,
+    shutdown: Arc<Shutdown>,
+    replication: Arc<Replication>,
+    is_cluster: bool,
+    host: GroupHost,
     controller: GroupController,
-    data: DataWatch,
     lease: Lease,
     dialers: Dialers,
     /// For the subscribers of the Sentinel port.
@@ -77,38 +86,41 @@ impl GroupActor {
         GroupArguments { node, settings, saved, listeners, file, entered, loaded, first }: GroupArguments,
     ) -> Self {
         let events = node.group.sentinel.lock().events.clone();
-        let mut data = DataWatch::new(entered);
+        let mut host = GroupHost::new(node.clone(), entered);
         let mut loaded = Box::pin(until_loaded(node.clone(), loaded));
         let may_vote = saved.as_ref().is_some_and(SavedState::may_vote_while_loading);
         // Most starts are so quick that a run of its own for the load would gain nothing.
         match time::timeout(Duration::from_millis(settings.rules.timeout_ms / 4), &mut loaded).await {
-            Ok(found) => data.begin(found),
-            Err(_) if !may_vote => data.begin(loaded.await),
+            Ok(found) => host.note_loaded(found),
+            Err(_) if !may_vote => host.note_loaded(loaded.await),
             Err(_) => {
                 let actor = node.group.mailbox.clone();
                 core::spawn(async move { actor.send(GroupMessage::Loaded(loaded.await)) });
             }
         }
-        let (status, now_ms) = (data.status(&node, file.progress()), monotonic_ms() as u64);
+        let status = host.data_status(file.progress());
+        let now_ms = monotonic_ms() as u64;
         let controller = GroupController::new(settings, saved, status, random::entropy_u64(), now_ms);
         if let Some((order, answer)) = first {
             node.group.mailbox.send(GroupMessage::Ordered(order, answer));
         }
         node.group.mailbox.send(GroupMessage::Tick);
         let bus = Bus::new(node.clone(), controller.run(), Recognition::of(&controller));
-        let supervisor = &node.store.supervisor;
-        for listener in listeners.into_iter().map(Arc::new) {
-            core::spawn(supervisor.restarting(services::BUS, bus.clone(), move |bus| bus.accept(listener.clone())));
-        }
-        core::spawn(supervisor.restarting(services::BUS, node.clone(), forward_changes));
-        core::spawn(supervisor.restarting(services::MESSAGE_RELAY, bus.clone(), relay::send_messages));
+        start_tasks(&node, &bus, listeners);
         Self {
             timer: ChildTask::default(),
             election: None,
             lease: Lease::default(),
-            node,
+            group: node.group.clone(),
+            configuration: node.configuration.clone(),
+            log: node.store.log.clone(),
+            files: node.store.files.clone(),
+            pause: node.store.pause.clone(),
+            shutdown: node.store.shutdown.clone(),
+            replication: node.store.replication.clone(),
+            is_cluster: node.store.layout.hasher.is_for_cluster(),
+            host,
             controller,
-            data,
             dialers: Dialers::new(bus),
             events,
             waiting: BTreeMap::new(),
@@ -128,9 +140,9 @@ impl Actor for GroupActor {
             GroupMessage::Tick => self.tick().await,
             GroupMessage::Happened(event) => _ = self.step(event).await,
             GroupMessage::Loaded(found) => {
-                self.data.begin(found);
+                self.host.note_loaded(found);
                 let _ = self.step(GroupEvent::Loaded).await;
-                self.dialers.bus.set_run(self.controller.run());
+                self.dialers.set_run(self.controller.run());
             }
             GroupMessage::Received(envelope, verdict) => {
                 _ = verdict.send(self.step(GroupEvent::Received(envelope)).await)
@@ -146,6 +158,15 @@ impl Actor for GroupActor {
             }
         }
     }
+}
+
+fn start_tasks(node: &Arc<Node>, bus: &Arc<Bus>, listeners: Vec<Listener>) {
+    let supervisor = &node.store.supervisor;
+    for listener in listeners.into_iter().map(Arc::new) {
+        core::spawn(supervisor.restarting(services::BUS, bus.clone(), move |bus| bus.accept(listener.clone())));
+    }
+    core::spawn(supervisor.restarting(services::BUS, node.clone(), forward_changes));
+    core::spawn(supervisor.restarting(services::MESSAGE_RELAY, bus.clone(), relay::send_messages));
 }
 
 /// Never returns if the load has failed, because the process ends then.
@@ -164,18 +185,18 @@ async fn forward_changes(node: Arc<Node>) {
 
 impl GroupActor {
     async fn tick(&mut self) {
-        self.node.store.log.tell(LogEvent::Ticked);
+        self.log.tell(LogEvent::Ticked);
         self.follow_configuration().await;
         let _ = self.step(GroupEvent::Ticked).await;
         self.dialers.close_unused();
         let pause = Duration::from_millis(self.controller.next_tick_ms());
-        self.timer = self.node.group.mailbox.send_after(pause, GroupMessage::Tick);
+        self.timer = self.group.mailbox.send_after(pause, GroupMessage::Tick);
     }
 
     async fn follow_configuration(&mut self) {
-        let generation = self.node.configuration.generation();
+        let generation = self.configuration.generation();
         if std::mem::replace(&mut self.generation, generation) != generation
-            && let Ok(settings) = settings::read(&self.node.configuration.current().settings)
+            && let Ok(settings) = settings::read(&self.configuration.current().settings)
         {
             let _ = self.step(GroupEvent::Configured(Box::new(settings))).await;
         }
@@ -183,11 +204,11 @@ impl GroupActor {
 
     /// The error is the reason to end the connection that has brought the event.
     async fn step(&mut self, event: GroupEvent) -> Result<(), &'static str> {
-        self.lease.renew(&self.node.store, &self.controller);
+        self.lease.renew(&self.log, &self.pause, &self.controller);
         self.outwait_failing_disk().await;
         let saves = self.file.progress();
         self.release(saves.written);
-        let status = self.data.status(&self.node, saves);
+        let status = self.host.data_status(saves);
         let mut verdict = Ok(());
         let mut step = Step::default();
         for action in self.controller.on(event, status, monotonic_ms() as u64) {
@@ -203,7 +224,7 @@ impl GroupActor {
                 step.actions.push(action);
             }
         }
-        self.dialers.bus.set_recognition(Recognition::of(&self.controller));
+        self.dialers.set_recognition(Recognition::of(&self.controller));
         step.view = self.controller.has_news().then(|| Arc::new(self.controller.view()));
         step.is_vetted = self.controller.is_vetted();
         step.may_stop = self.controller.may_stop();
@@ -215,10 +236,9 @@ impl GroupActor {
 
     /// The new duty waits for a save, and lifts the fence. Until then nothing else would keep asynchronous writes from their replies.
     fn fence_if_deposed(&self, action: &GroupAction) {
-        let store = &self.node.store;
         let ends_reign = matches!(action, GroupAction::Assign(assigned) if !matches!(assigned.duty, Duty::Lead { .. }));
-        if ends_reign && store.log.progress().led.is_some() && !store.log.status().waits_for_quorum {
-            store.pause.raise_fence(WriteFence::Switchover);
+        if ends_reign && self.log.progress().led.is_some() && !self.log.status().waits_for_quorum {
+            self.pause.raise_fence(WriteFence::Switchover);
         }
     }
 
@@ -247,7 +267,7 @@ impl GroupActor {
                 }
                 GroupAction::Assign(duty) => for_role.push(RoleMessage::DutyAssigned(duty)),
                 GroupAction::Route(slots) => for_role.push(RoleMessage::SlotsAssigned(slots)),
-                GroupAction::SetUsers(changes) => users::put_in_force(&self.node, &changes),
+                GroupAction::SetUsers(changes) => self.host.set_users(&changes),
                 GroupAction::Answer { ticket, outcome } => {
                     answers.extend(self.waiting.remove(&ticket).zip(Some(outcome)))
                 }
@@ -259,21 +279,21 @@ impl GroupActor {
         if let Some(view) = view {
             self.publish(view, is_vetted);
         }
-        let replication = &self.node.store.replication;
+        let replication = &self.replication;
         for_role.into_iter().for_each(|message| replication.tell(message));
         // A client's next command sees the result of its order.
         for (client, outcome) in answers {
-            if self.node.store.layout.hasher.is_for_cluster() {
+            if self.is_cluster {
                 replication.tell(RoleMessage::Answer(client, outcome));
             } else {
                 let _ = client.send(outcome);
             }
         }
         if may_stop {
-            self.node.store.shutdown.departure.allow();
+            self.shutdown.departure.allow();
         }
         if has_taken_leave {
-            self.node.store.shutdown.departure.note_leave_taken();
+            self.shutdown.departure.note_leave_taken();
         }
     }
 
@@ -287,9 +307,9 @@ impl GroupActor {
             return;
         }
         tracing::warn!("This node waits for its disk to write {STATE_FILE}, and gives up its duty in the group");
-        self.node.store.replication.tell(RoleMessage::DutyAssigned(self.controller.stand_aside()));
-        if let Some(view) = self.node.group.view() {
-            self.node.group.publish(Arc::new(view.cut_off_by(format!("This node cannot write {STATE_FILE}"))));
+        self.replication.tell(RoleMessage::DutyAssigned(self.controller.stand_aside()));
+        if let Some(view) = self.group.view() {
+            self.group.publish(Arc::new(view.cut_off_by(format!("This node cannot write {STATE_FILE}"))));
         }
         // The next event assigns a duty that is up to date.
         for (_, step) in &mut self.held {
@@ -301,15 +321,13 @@ impl GroupActor {
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
         sim_hooks::report_fact(|| GroupFact::Stepped { view: view.clone(), is_vetted });
-        self.node.store.files.kept.note_group(&view);
-        agreed::follow_view(&self.node, &view);
-        let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
+        self.files.kept.note_group(&view);
+        agreed::follow_view(&self.configuration, &self.log, &view);
+        let Some(before) = self.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };
         log_changes(&before, &view);
-        former_primary::dismiss_clients(&self.node, &before, &view);
-        let sender = Publisher::NODE;
-        crate::sentinel_port::route::tell_client_ports(&self.node, &before, &view, &sender);
+        self.host.tell_clients(&before, &view);
         for event in sentinel::events(&before, &view, AskedPort::Sentinel) {
             // An error means that nobody listens.
             let _ = self.events.send(event);

@@ -95,14 +95,6 @@ impl Bus {
         })
     }
 
-    pub fn set_run(&self, run: u64) {
-        self.run.store(run, Relaxed);
-    }
-
-    pub fn set_recognition(&self, recognition: Recognition) {
-        *self.recognition.lock() = recognition;
-    }
-
     pub async fn within<T, E: Into<BusError>>(&self, work: impl Future<Output = Result<T, E>>) -> Result<T, BusError> {
         let outcome = time::timeout(self.timeout.max(PATIENCE_MIN), work).await;
         outcome.map_err(|_| BusError::Silent)?.map_err(Into::into)
@@ -239,9 +231,9 @@ impl Bus {
     }
 }
 
-/// A task for each address that messages go to.
+/// The actor's side of the bus, with a task for each address that messages go to.
 pub(super) struct Dialers {
-    pub bus: Arc<Bus>,
+    bus: Arc<Bus>,
     /// Each with the time of its last use.
     channels: BTreeMap<NodeAddress, (mpsc::Sender<Bytes>, i64)>,
 }
@@ -249,6 +241,14 @@ pub(super) struct Dialers {
 impl Dialers {
     pub fn new(bus: Arc<Bus>) -> Self {
         Self { bus, channels: BTreeMap::new() }
+    }
+
+    pub fn set_run(&self, run: u64) {
+        self.bus.run.store(run, Relaxed);
+    }
+
+    pub fn set_recognition(&self, recognition: Recognition) {
+        *self.bus.recognition.lock() = recognition;
     }
 
     pub fn to(&mut self, address: NodeAddress) -> &mpsc::Sender<Bytes> {

@@ -9,6 +9,7 @@
 //! | `contact_file` | tells a backup whether the node is in step |
 //! | `lease` | holds writes back after a pause of the process |
 //! | `actor` | performs the controller's actions |
+//! | `host` | what the actor may ask of the node's data and clients |
 //! | `data_status` | what the controller is told about the node's data |
 //! | `readiness` | whether this node is fit for clients |
 //! | `core_watch` | notices a command that keeps its thread |
@@ -33,6 +34,7 @@ mod core_watch;
 mod data_status;
 mod epoch_file;
 mod former_primary;
+mod host;
 mod lease;
 pub mod readiness;
 mod relay;

@@ -95,7 +95,7 @@ impl PreparedGroup {
             if let Some(edits) = edits.take_if(|_| !saved.may_vote_while_loading()) {
                 edits.judge(node)?;
             }
-            agreed::follow_saved_state(node, saved);
+            agreed::follow_saved_state(&node.configuration, &node.store.log, saved);
             if saved.is_in_group() {
                 node.store.loading.expect_member_files();
             }
@@ -162,7 +162,8 @@ impl PreparedGroup {
         let Self { settings, saved, listeners, core, sentinel, file_core, .. } = self;
         let file = Arc::new(StateFile::default());
         let supervisor = &node.store.supervisor;
-        file_core.spawn(supervisor.task(services::STATE_FILE, file.clone().keep_writing(node.clone())));
+        let writing = file.clone().keep_writing(node.store.disk.clone(), node.group.clone());
+        file_core.spawn(supervisor.task(services::STATE_FILE, writing));
         let entered = Arc::new(Notify::new());
         let watched = (node.clone(), entered.clone());
         file_core.spawn(supervisor.restarting(services::EPOCH_FILE, watched, epoch_file::keep_writing));

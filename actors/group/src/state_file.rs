@@ -8,7 +8,7 @@ use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_kernel::time::monotonic_ms;
-use simurgh_node::Node;
+use simurgh_store::control::group::GroupHandle;
 use simurgh_store::persistence::write_new;
 use std::sync::Arc;
 use std::time::Duration;
@@ -94,7 +94,7 @@ impl StateFile {
     }
 
     /// The task of the file's thread. It tries until the contents are on the disk.
-    pub async fn keep_writing(self: Arc<Self>, node: Arc<Node>) {
+    pub async fn keep_writing(self: Arc<Self>, disk: Arc<dyn Disk>, group: Arc<GroupHandle>) {
         // Whether the failure that was logged last has held up a save.
         let mut logged = None;
         loop {
@@ -102,11 +102,11 @@ impl StateFile {
                 self.asked.notified().await;
                 continue;
             };
-            let Err(error) = write_state(node.store.disk.as_ref(), bytes.clone(), before.written == 0).await else {
+            let Err(error) = write_state(disk.as_ref(), bytes.clone(), before.written == 0).await else {
                 logged = None;
                 self.note_written(before.asked);
                 if before.is_saving() {
-                    node.group.tell(GroupEvent::DataChanged);
+                    group.tell(GroupEvent::DataChanged);
                 }
                 continue;
             };

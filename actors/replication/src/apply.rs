@@ -9,6 +9,7 @@ use super::history::check_epoch;
 use super::parse_ahead::BatchLookups;
 use super::undo::Undoing;
 use crate::role::change::close_clients;
+use crate::role::handles::RoleHandles;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
 use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_log::{AofStage, LogEvent, Promise, StreamEvent, StreamHead};
@@ -67,7 +68,7 @@ fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut AllShards
     sometimes!(BatchAbandoned);
     store.log.tell(LogEvent::CopyLost);
     store.log.tell(LogEvent::FullSyncNeeded);
-    close_clients(node);
+    close_clients(&RoleHandles::of(node));
     session.discard_batch(held);
     store.replication.tell(RoleMessage::BatchAbandoned);
 }

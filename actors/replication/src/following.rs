@@ -49,7 +49,7 @@ async fn follow(order: &LinkOrder) {
             logged.clear();
         }
         if order.member.is_some() {
-            doubt_open_writes(&node.store);
+            doubt_open_writes(&node.store.log);
         }
         let is_early = order.member.is_some()
             && pause < pause_max
@@ -90,11 +90,13 @@ async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut U
     match detour {
         Detour::Rewound(cut) => *may_reload = cut.perform(&order.node, order.epoch).await?,
         Detour::Undo => {}
-        Detour::Load => load_member(&order.node, order.epoch).await.inspect_err(|error| {
-            if matches!(error, LinkError::Load(_)) {
-                order.node.store.log.tell(LogEvent::FullSyncNeeded);
-            }
-        })?,
+        Detour::Load => {
+            load_member(&order.node.store, RoleState::of(&order.node), order.epoch).await.inspect_err(|error| {
+                if matches!(error, LinkError::Load(_)) {
+                    order.node.store.log.tell(LogEvent::FullSyncNeeded);
+                }
+            })?
+        }
     }
     Ok(())
 }

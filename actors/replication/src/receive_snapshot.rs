@@ -10,6 +10,7 @@ use super::payload::{Payload, discard_payload, lacks_room_for_second_copy};
 use super::primary_link::PrimaryLink;
 use super::rewind::unload_member;
 use crate::role::change::{close_clients, retry_waits};
+use crate::role::handles::RoleHandles;
 use crate::role::news::PrimaryNews;
 use crate::role::provenance::Provenance;
 use crate::role::state::RoleState;
@@ -223,7 +224,7 @@ pub(super) async fn replace_data(
     if store.log.status().is_in_group {
         // Replies that wait have seen writes that the group has not kept.
         if store.log.head().file_position > store.log.kept(Promise::Quorum) {
-            close_clients(node);
+            close_clients(&RoleHandles::of(node));
         }
         store.log.tell(LogEvent::CopyReplaced);
     }

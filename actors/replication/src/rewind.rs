@@ -22,6 +22,7 @@ use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
+use simurgh_store::persistence::Store;
 use simurgh_store::persistence::cut_note::CutNote;
 use simurgh_store::persistence::unload::{find_offset, load_files, put_back, settle_files, unload, until_freed};
 use std::sync::Arc;
@@ -147,12 +148,12 @@ pub(super) async fn unload_member(node: &Node, epoch: u64) -> Result<bool, LinkE
 }
 
 /// Loads the data of an unloaded member as it was, because nothing has replaced it.
-pub(super) async fn load_member(node: &Node, epoch: u64) -> Result<(), LinkError> {
+pub(super) async fn load_member(store: &Arc<Store>, role: &RoleState, epoch: u64) -> Result<(), LinkError> {
     tracing::info!("This member loads its own files again");
-    let loaded = load_files(&node.store, None).await?;
-    let mut held = node.store.shards.suspend().await;
-    check_epoch(&node.store, epoch)?;
-    RoleState::of(node).hear_primary(epoch, PrimaryNews::LoadedFiles);
-    put_back(&node.store, &mut held, loaded);
+    let loaded = load_files(store, None).await?;
+    let mut held = store.shards.suspend().await;
+    check_epoch(store, epoch)?;
+    role.hear_primary(epoch, PrimaryNews::LoadedFiles);
+    put_back(store, &mut held, loaded);
     Ok(())
 }

@@ -15,6 +15,7 @@ use super::history::check_epoch;
 use super::parse_ahead::BatchLookups;
 use super::primary_link::{PrimaryLink, TICK};
 use crate::role::change::{close_clients, retry_waits};
+use crate::role::handles::RoleHandles;
 use simurgh_cluster::group::{EpochStart, LinkReader};
 use simurgh_cluster::replication::{
     CommandSplitter, KeyNames, MemberClaim, PeerError, UndoObstacle, UndoPlan, take_line,
@@ -270,7 +271,7 @@ impl Undoing<'_> {
         // Replies that wait have seen writes that the group has not kept.
         let has_open_writes = store.log.head().file_position > store.log.kept(Promise::Quorum);
         if has_open_writes {
-            close_clients(node);
+            close_clients(&RoleHandles::of(node));
         }
         store.log.tell(LogEvent::CopyReplaced);
         store.log.tell_stream(StreamEvent::RewindPlanned(Box::new(self.rewind.clone())));

@@ -1,10 +1,9 @@
 //! Changes of role. The machine in `simurgh_cluster::role` decides, and this file performs its actions.
 
-use super::state::RoleState;
+use super::handles::RoleHandles;
 use simurgh_cluster::role::{RoleAction, RoleEvent};
 use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_log::{Promise, StreamEvent};
-use simurgh_node::Node;
 use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_node::registry::shared::ClientShared;
@@ -19,41 +18,39 @@ use simurgh_store::shard::AllShards;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The only way in which the role changes.
-pub(super) fn change_role(node: &Node, held: &AllShards<'_>, event: RoleEvent) {
-    let was_primary = !node.store.replication.is_replica();
-    let state = RoleState::of(node);
-    let actions = state.advance(event);
+pub(super) fn change_role(role: &RoleHandles, held: &AllShards<'_>, event: RoleEvent) {
+    let was_primary = !role.replication.is_replica();
+    let actions = role.state.advance(event);
     for action in actions.iter().filter(|action| matches!(action, RoleAction::Follow(_) | RoleAction::TakeWrites)) {
-        node.store.enter_epoch(held, *action == RoleAction::TakeWrites);
+        role.data.enter_epoch(held, *action == RoleAction::TakeWrites);
     }
     for action in actions {
-        perform(node, action);
+        perform(role, action);
     }
-    if was_primary && node.store.replication.is_replica() {
+    if was_primary && role.replication.is_replica() {
         report_fact(|| Demoted);
     }
-    state.mailbox().send_once(RoleMessage::RoleChanged);
-    node.store.news.announce(Topic::State);
+    role.state.mailbox().send_once(RoleMessage::RoleChanged);
+    role.news.announce(Topic::State);
 }
 
-fn perform(node: &Node, action: RoleAction) {
-    let store = &node.store;
+fn perform(role: &RoleHandles, action: RoleAction) {
     match action {
         RoleAction::FenceWrites => {
             tracing::info!("FAILOVER requested: writes wait until a replica has caught up");
-            store.pause.raise_fence(WriteFence::Failover);
+            role.pause.raise_fence(WriteFence::Failover);
         }
-        RoleAction::LiftFence => store.pause.lift_fence(WriteFence::Failover),
-        RoleAction::EndWaits => end_waits(&node.clients),
-        RoleAction::RetryWaits => retry_waits(&node.clients),
-        RoleAction::CloseClients => close_clients(node),
+        RoleAction::LiftFence => role.pause.lift_fence(WriteFence::Failover),
+        RoleAction::EndWaits => end_waits(&role.clients),
+        RoleAction::RetryWaits => retry_waits(&role.clients),
+        RoleAction::CloseClients => close_clients(role),
         RoleAction::Follow(Some(primary)) => tracing::info!("This server is now a replica of {primary}"),
         RoleAction::Follow(None) | RoleAction::TakeWrites => {}
         RoleAction::DrawNewId => {
-            store.log.tell_stream(StreamEvent::RelayEnded);
-            tracing::info!("This server is now a primary, with replication id {}", store.log.head().lineage.id);
+            role.log.tell_stream(StreamEvent::RelayEnded);
+            tracing::info!("This server is now a primary, with replication id {}", role.log.head().lineage.id);
         }
-        RoleAction::Configure(primary) => note_replicaof(&node.configuration, primary),
+        RoleAction::Configure(primary) => note_replicaof(&role.configuration, primary),
         RoleAction::Warn(warning) => tracing::warn!("{warning}"),
     }
 }
@@ -73,15 +70,15 @@ pub(crate) fn retry_waits(clients: &Clients) {
 }
 
 /// Closes the connections, so that their replies that wait for a quorum are never sent. The link to a primary stays.
-pub(crate) fn close_clients(node: &Node) {
-    if node.store.layout.hasher.is_for_cluster() {
-        return close_clients_in_doubt(node);
+pub(crate) fn close_clients(role: &RoleHandles) {
+    if role.is_cluster {
+        return close_clients_in_doubt(role);
     }
-    close_all_clients(node);
+    close_all_clients(role);
 }
 
-pub(super) fn close_all_clients(node: &Node) {
-    node.clients.all().iter().filter(|client| !must_stay(client)).for_each(|client| client.kill());
+pub(super) fn close_all_clients(role: &RoleHandles) {
+    role.clients.all().iter().filter(|client| !must_stay(client)).for_each(|client| client.kill());
 }
 
 fn must_stay(client: &ClientShared) -> bool {
@@ -90,12 +87,11 @@ fn must_stay(client: &ClientShared) -> bool {
 
 /// Cluster clients follow `-MOVED`, so most may stay. Those must go that may wait for a quorum which never comes, and those
 /// that would miss messages without noticing.
-fn close_clients_in_doubt(node: &Node) {
-    let store = &node.store;
+fn close_clients_in_doubt(role: &RoleHandles) {
     let has_open_replies =
-        store.log.head().file_position > store.log.kept(Promise::Quorum) || store.log.progress().has_open_round;
-    for client in node.clients.all().iter().filter(|client| !must_stay(client)) {
-        let wants_quorum = store.log.status().has_promised_quorum || client.has_chosen_quorum.load(Relaxed);
+        role.log.head().file_position > role.log.kept(Promise::Quorum) || role.log.progress().has_open_round;
+    for client in role.clients.all().iter().filter(|client| !must_stay(client)) {
+        let wants_quorum = role.log.status().has_promised_quorum || client.has_chosen_quorum.load(Relaxed);
         let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
         if is_observer
             || client.is_replica.load(Relaxed)
@@ -107,9 +103,9 @@ fn close_clients_in_doubt(node: &Node) {
 }
 
 /// In cluster mode, ends the waits that an election has left open.
-pub(crate) fn redirect_waits(node: &Node) {
-    if node.store.layout.hasher.is_for_cluster() {
-        end_waits(&node.clients);
+pub(crate) fn redirect_waits(role: &RoleHandles) {
+    if role.is_cluster {
+        end_waits(&role.clients);
     }
 }
 

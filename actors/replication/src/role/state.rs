@@ -15,11 +15,13 @@ use simurgh_protocol::config::HostPort;
 use simurgh_store::role::{AttachedReplica, ReplicationPeers, RoleMessage, RolePublisher, Upstream, UpstreamStage};
 use simurgh_store::verdict::Verdict;
 use std::any::Any;
+use std::sync::Arc;
 
 /// How many replicas that have left are remembered.
 const ABSENT_MAX: usize = 64;
 /// How long full syncs go through a file after a replica was too slow for a direct one. It asks again within seconds.
 const SYNC_BY_FILE_MS: i64 = 600_000;
+const ONLY_OWNER: &str = "every node gets its owner from `new_owner`";
 
 /// What the links of one epoch have learned about the primary and its data.
 #[derive(Clone, Debug)]
@@ -71,7 +73,12 @@ impl RoleState {
 
     pub fn of(node: &Node) -> &Self {
         let owner: &dyn Any = &*node.role;
-        owner.downcast_ref().expect("every node gets its owner from `new_owner`")
+        owner.downcast_ref().expect(ONLY_OWNER)
+    }
+
+    pub(super) fn shared(node: &Node) -> Arc<Self> {
+        let owner: Arc<dyn Any + Send + Sync> = node.role.clone();
+        owner.downcast().expect(ONLY_OWNER)
     }
 
     pub fn mailbox(&self) -> &Mailbox<RoleMessage> {

@@ -1,9 +1,8 @@
 //! Takes all shards for a decision of the group, which must not wait for a script.
 
 use super::change::close_all_clients;
-use super::state::RoleState;
+use super::handles::RoleHandles;
 use simurgh_kernel::time;
-use simurgh_node::Node;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::scripting::running::ScriptKind;
 use simurgh_store::shard::AllShards;
@@ -12,30 +11,29 @@ use std::time::Duration;
 
 /// Once the group has moved to another epoch, scripts get one `group-timeout-ms`. Then those that have only read are ended. One that
 /// has written cannot be, so a deposed primary at least stops taking writes and lets its clients go.
-pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
-    let store = &node.store;
-    let mut hold = pin!(store.shards.suspend());
+pub(crate) async fn hold_for_group(role: &RoleHandles) -> AllShards<'_> {
+    let mut hold = pin!(role.shards.suspend());
     let mut has_closed = false;
-    let timeout_ms = node.configuration.current().config.group_timeout_ms;
+    let timeout_ms = role.configuration.current().config.group_timeout_ms;
     // The script that has cost this node its role must not be answered if it ends now.
-    let is_overdue = node.scripting.running.is_busy() && !store.log.status().waits_for_quorum;
+    let is_overdue = role.scripting.running.is_busy() && !role.log.status().waits_for_quorum;
     let mut patience_ms = if is_overdue { 0 } else { timeout_ms };
     loop {
         let patience = Duration::from_millis(std::mem::replace(&mut patience_ms, timeout_ms));
         if let Ok(held) = time::timeout(patience, &mut hold).await {
-            if !store.replication.is_replica() {
-                RoleState::of(node).note_applying(None);
+            if !role.replication.is_replica() {
+                role.state.note_applying(None);
             }
             return held;
         }
-        let led = store.log.progress().led.map(|start| start.epoch);
-        let own_epoch = led.or(store.replication.peers().member.map(|claim| claim.epoch));
-        let Some(view) = node.group.view().filter(|view| Some(view.epoch) != own_epoch) else { continue };
+        let led = role.log.progress().led.map(|start| start.epoch);
+        let own_epoch = led.or(role.replication.peers().member.map(|claim| claim.epoch));
+        let Some(view) = role.group.view().filter(|view| Some(view.epoch) != own_epoch) else { continue };
         if led.is_some() {
-            RoleState::of(node).note_applying(Some(store.replication.epoch()));
+            role.state.note_applying(Some(role.replication.epoch()));
         }
         for kind in [ScriptKind::Eval, ScriptKind::Function] {
-            if node.scripting.running.kill(kind).is_ok() {
+            if role.scripting.running.kill(kind).is_ok() {
                 tracing::warn!("A script that has only read is killed, because the group waits for this node");
             }
         }
@@ -43,8 +41,8 @@ pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
         if is_deposed && !std::mem::replace(&mut has_closed, true) {
             tracing::warn!("This node is no longer the primary, and takes part again once its script or command ends");
             // The duty that follows the election lifts the fence.
-            store.pause.raise_fence(WriteFence::Switchover);
-            close_all_clients(node);
+            role.pause.raise_fence(WriteFence::Switchover);
+            close_all_clients(role);
         }
     }
 }

@@ -20,6 +20,7 @@ mod purge;
 mod strays;
 mod target_link;
 
+use crate::role::handles::RoleHandles;
 use crate::role::urgent_hold::hold_for_group;
 use simurgh_cluster::group::SlotAssignment;
 use simurgh_cluster::{HashSlot, SlotSet};
@@ -48,9 +49,9 @@ pub(super) struct SlotKeeper {
 
 impl SlotKeeper {
     /// Routes requests by a new map.
-    pub async fn assign(node: &Arc<Node>, assignment: Option<SlotAssignment>) {
+    pub async fn assign(node: &Arc<Node>, role: &RoleHandles, assignment: Option<SlotAssignment>) {
         let hidden = Arc::new(assignment.as_ref().map(hidden_slots).unwrap_or_default());
-        let mut held = hold_for_group(node).await;
+        let mut held = hold_for_group(role).await;
         held.send(ShardMessage::Hide(&hidden));
         let before = node.slots.routes();
         node.slots.assign(&held, assignment);

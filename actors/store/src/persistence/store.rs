@@ -64,7 +64,7 @@ pub struct Store {
     pub disk: Arc<dyn Disk>,
     /// `None` if all data is in memory.
     pub engine: Option<StorageEngine>,
-    pub files: AofFiles,
+    pub files: Arc<AofFiles>,
     pub snapshots: Snapshots,
     pub news: Arc<News>,
     pub supervisor: Arc<Supervisor>,
@@ -128,7 +128,7 @@ impl Store {
             replacement: Replacement::default(),
             disk,
             engine: None,
-            files: AofFiles::default(),
+            files: Arc::default(),
             snapshots: Snapshots::new(news.clone()),
             news,
             supervisor: Supervisor::new(services::ALL),

@@ -10,7 +10,7 @@ use simurgh_kernel::lock::Lock;
 use simurgh_kernel::queued_lock::Tuning;
 use simurgh_kernel::{core, sim_hooks, time};
 use simurgh_protocol::ShardSet;
-use simurgh_storage::Shard;
+use simurgh_storage::{Layout, Shard};
 use std::mem::{Discriminant, discriminant};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -60,6 +60,10 @@ impl ShardMailbox {
     /// The locks, for the simulator's faults and judges. `None` in a server.
     pub fn simulated_locks(&self) -> Option<&ShardLocks> {
         sim_hooks::is_on().then_some(&self.locks)
+    }
+
+    pub fn layout(&self) -> &Layout {
+        &self.context.layout
     }
 
     pub fn all(&self) -> ShardSet {
