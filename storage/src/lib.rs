@@ -25,7 +25,7 @@ pub use simurgh_values::{access, list, paged};
 pub use simurgh_commands::context::{Context, HandlerSettings};
 pub use simurgh_commands::execute::execute;
 pub use simurgh_commands::journal::replay_journal;
-pub use simurgh_extension::size_class;
+pub use simurgh_extension::{Author, size_class};
 pub use simurgh_keyspace::database::Database;
 pub use simurgh_keyspace::discarded::Discarded;
 pub use simurgh_keyspace::edit::Edit;

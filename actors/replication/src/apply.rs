@@ -22,7 +22,7 @@ use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::command::Categories;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{planted, rarely, sometimes};
-use simurgh_storage::json::Author;
+use simurgh_storage::Author;
 use simurgh_store::facts::DiskFact;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::news::Topic;

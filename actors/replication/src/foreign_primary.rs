@@ -15,7 +15,7 @@ use simurgh_node::Node;
 use simurgh_protocol::command::Categories;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_storage::json::Author;
+use simurgh_storage::Author;
 use simurgh_store::verdict::{Accepted, LossKind, ModuleSettings, Verdict};
 use std::time::Duration;
 

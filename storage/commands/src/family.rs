@@ -1,7 +1,7 @@
 //! Runs the handlers that a family in `storage/types` has in its own crate.
 
 use crate::context::Context;
-use simurgh_extension::{ClientLimits, Editor, Extension, FamilyContext, Reader};
+use simurgh_extension::{Author, ClientLimits, Editor, Extension, FamilyContext, Reader};
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::collection::Collection;
@@ -37,16 +37,17 @@ pub(crate) struct Adapter<'r, 'c> {
     pub cx: &'r mut Context<'c>,
     /// Argument 1, whose hash may be known already.
     first: Option<&'r [u8]>,
+    author: Author,
 }
 
 impl<'r, 'c> Adapter<'r, 'c> {
     pub fn new(cx: &'r mut Context<'c>, args: &Args<'r>) -> Self {
-        Self { cx, first: args.get(1) }
+        Self { cx, first: args.get(1), author: Author::of_record(args.at(0)) }
     }
 
-    /// For a command whose first argument is no key.
+    /// For a read whose first argument is no key.
     pub fn without_key(cx: &'r mut Context<'c>) -> Self {
-        Self { cx, first: None }
+        Self { cx, first: None, author: Author::Simurgh }
     }
 
     pub fn first_key(&self) -> Option<Key<'r>> {
@@ -113,6 +114,10 @@ impl FamilyContext for Adapter<'_, '_> {
 
     fn now_ms(&self) -> i64 {
         self.cx.now_ms
+    }
+
+    fn author(&self) -> Author {
+        self.author
     }
 
     fn client_limits(&self) -> Option<ClientLimits> {

@@ -1,6 +1,6 @@
 //! The commands of JSON documents. Their handlers are in `storage/types/json`.
 
-pub use simurgh_json::{Author, Container, Json, Number, Value, shortened_forms};
+pub use simurgh_json::{Container, Json, Number, Value, shortened_forms};
 
 crate::family_handlers!(
     simurgh_json::commands:

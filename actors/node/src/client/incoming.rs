@@ -7,8 +7,7 @@ use simurgh_protocol::command::{Command, CommandTraits, DataCommand, Lookup, che
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, RequestHead, RequestParser};
 use simurgh_protocol::{Args, ShardSet};
-use simurgh_storage::Layout;
-use simurgh_storage::json::Author;
+use simurgh_storage::{Author, Layout};
 use simurgh_store::shard::placement::{KeyPlace, Placement, place_request};
 use simurgh_store::stats::redaction::takes_password;
 use std::ops::{Deref, DerefMut};

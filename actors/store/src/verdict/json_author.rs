@@ -3,8 +3,8 @@
 use simurgh_protocol::Args;
 use simurgh_protocol::resp::Range;
 use simurgh_search::INDEXES_AUX;
+use simurgh_storage::Author;
 use simurgh_storage::aof::manifest::Manifest;
-use simurgh_storage::json::Author;
 use simurgh_storage::rdb::read::RdbItem;
 
 /// The last version of index definitions that Redis Stack has written.

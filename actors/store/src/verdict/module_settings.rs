@@ -7,7 +7,7 @@ use simurgh_protocol::config::{ConfigKey, ConfigSource, ConfigSupport, ConfigVal
 use simurgh_protocol::config::{SEARCH_ARGUMENTS, is_module_key, is_same_module_value, module_settings};
 use simurgh_protocol::data_types::MODULES;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_storage::json::Author;
+use simurgh_storage::Author;
 use std::collections::BTreeMap;
 
 /// From this version on a module shows its settings in CONFIG GET, and they may have changed since it was loaded.

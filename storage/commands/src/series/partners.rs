@@ -2,11 +2,10 @@
 
 use super::with_series;
 use crate::family::Adapter;
-use simurgh_json::Author;
 use simurgh_keyspace::cold::Need;
 use simurgh_keyspace::database::Database;
 use simurgh_protocol::{CommandError, HashSlot, ShardSet, planted};
-use simurgh_series::{Defaults, RedisRelease, Series, SeriesContext};
+use simurgh_series::{Defaults, Series, SeriesContext};
 use simurgh_values::collection::CollectionKind;
 use simurgh_values::primitives::key_hash::Key;
 
@@ -23,14 +22,6 @@ pub fn may_have_partners(database: &Database, key: &Key<'_>) -> bool {
 impl SeriesContext for Adapter<'_, '_> {
     fn defaults(&self) -> Defaults {
         self.cx.settings.series.clone()
-    }
-
-    fn first_run_by(&self, name: &[u8]) -> Option<RedisRelease> {
-        match Author::of_series(name) {
-            Author::Simurgh => None,
-            Author::RedisStack => Some(RedisRelease::Stack),
-            Author::EarlyRedis8 | Author::Redis8 | Author::SomeRedis | Author::Valkey => Some(RedisRelease::Unknown),
-        }
     }
 
     fn reach(&mut self, partners: &[Box<[u8]>]) -> Result<(), CommandError> {

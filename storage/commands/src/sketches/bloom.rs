@@ -4,7 +4,7 @@ use super::filter::{EXISTS, Insertion, Items, NOT_FOUND, UNKNOWN_ARGUMENT, answe
 use super::limits::SizeLimit;
 use super::{create, position_of, reply_counter, require};
 use crate::context::Context;
-use simurgh_json::Author;
+use simurgh_extension::Author;
 use simurgh_protocol::CommandError::{Text, WrongArity};
 use simurgh_protocol::config::FilterDefaults;
 use simurgh_protocol::number::{format_f64, parse_f64, parse_i64};
@@ -73,7 +73,7 @@ fn reserve_settings(args: &Args<'_>, usual: BloomSettings) -> Result<BloomSettin
 }
 
 fn make(args: &Args<'_>, settings: BloomSettings, limit: SizeLimit) -> Result<Bloom, CommandError> {
-    if settings.error_rate > REDIS_8_RATE_MAX && Author::has_bloom_mark(args.at(0)) {
+    if settings.error_rate > REDIS_8_RATE_MAX && Author::of_record(args.at(0)).may_be_redis_8() {
         return Err(Text("ERR the server that first ran this write may have lowered its error rate to 0.25"));
     }
     Bloom::new(settings, limit.bytes).map_err(|error| match error {

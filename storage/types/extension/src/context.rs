@@ -12,7 +12,7 @@
 //! }
 //! ```
 
-use crate::Extension;
+use crate::{Author, Extension};
 use simurgh_protocol::{CommandError, Reply};
 use std::any::Any;
 
@@ -71,6 +71,9 @@ pub trait FamilyContext {
 
     /// The time of the request, in milliseconds of Unix time.
     fn now_ms(&self) -> i64;
+
+    /// The server that has first run the command, and by whose rules it must run here.
+    fn author(&self) -> Author;
 
     /// `None` if the command has run before, here or on another node. It must then have the same result whatever the limits are.
     fn client_limits(&self) -> Option<ClientLimits>;

@@ -5,6 +5,7 @@
 //! A family can hold its own handlers too, written against [`FamilyContext`].
 #![forbid(unsafe_code)]
 
+mod author;
 mod chunk_tree;
 mod context;
 mod pages;
@@ -12,6 +13,7 @@ mod pieces;
 mod size_class;
 mod stored;
 
+pub use author::Author;
 pub use chunk_tree::{ChunkPlace, ChunkSpan, ChunkTree, NewChunk};
 pub use context::{ClientLimits, Editor, FamilyContext, Reader};
 pub use pages::{Pages, split_up};

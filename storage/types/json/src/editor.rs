@@ -1,11 +1,10 @@
 //! Changes a document at the matches of a path: within its limits, and at all of them or at none.
 
-use crate::author::Author;
 use crate::document::Json;
 use crate::error::JsonError;
 use crate::path::{Path, Work};
 use crate::value::{Change, DEPTH_MAX, Node, Value};
-use simurgh_extension::ClientLimits;
+use simurgh_extension::{Author, ClientLimits};
 use simurgh_protocol::CommandError;
 
 /// Dropping a value of this weight is left to the background.

@@ -9,7 +9,6 @@
 //! ```
 #![forbid(unsafe_code)]
 
-mod author;
 pub mod commands;
 mod document;
 mod editor;
@@ -23,7 +22,6 @@ mod stored;
 mod text;
 mod value;
 
-pub use author::Author;
 pub use document::Json;
 pub use error::JsonError;
 pub use number::Number;

@@ -1,9 +1,9 @@
 //! JSON Merge Patch (RFC 7396). The work follows the size of the patch, and not that of the document.
 
-use crate::author::Author;
 use crate::editor::Editor;
 use crate::error::JsonError;
 use crate::value::{Builder, Change, Container, Kind, Node, Value};
+use simurgh_extension::Author;
 
 const FUTILE_SEARCH_STEPS: usize = 8;
 

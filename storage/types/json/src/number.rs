@@ -1,7 +1,7 @@
 //! Numbers: how they compare, and their arithmetic.
 
-use crate::author::Author;
 use crate::error::JsonError;
+use simurgh_extension::Author;
 use std::cmp::Ordering;
 
 /// All that a float holds exactly.

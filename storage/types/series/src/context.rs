@@ -4,7 +4,7 @@ use crate::links::Links;
 use crate::redis_rules::{Change, RedisRelease};
 use crate::series::Series;
 use crate::settings::Defaults;
-use simurgh_extension::FamilyContext;
+use simurgh_extension::{Author, FamilyContext};
 use simurgh_protocol::{CommandError, Reply};
 
 /// A [`FamilyContext`] that also reaches a series' *partners*: the keys that its rules link it with.
@@ -12,8 +12,14 @@ pub trait SeriesContext: FamilyContext {
     /// What the directives `ts-*` give a new series.
     fn defaults(&self) -> Defaults;
 
-    /// The Redis that has run a command first, if the spelling of its name says so.
-    fn first_run_by(&self, name: &[u8]) -> Option<RedisRelease>;
+    /// The Redis that has run the command first, if any has.
+    fn first_run_by(&self) -> Option<RedisRelease> {
+        match self.author() {
+            Author::Simurgh => None,
+            Author::RedisStack => Some(RedisRelease::Stack),
+            Author::EarlyRedis8 | Author::Redis8 | Author::SomeRedis | Author::Valkey => Some(RedisRelease::Unknown),
+        }
+    }
 
     /// Lets the handler use keys that its command does not name.
     ///

@@ -4,7 +4,7 @@
 //! spelling before it runs, so that neither its handler nor any record takes it for another server's write.
 
 use super::{Incoming, SourceBuffer};
-use simurgh_storage::json::Author;
+use simurgh_storage::Author;
 
 impl Incoming {
     /// Whether a new batch needs [`Incoming::settle_spellings`].

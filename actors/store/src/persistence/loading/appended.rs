@@ -5,8 +5,8 @@
 
 use super::{PIECE, RecoveryError, disk_error, write_error};
 use simurgh_kernel::disk::Disk;
+use simurgh_storage::Author;
 use simurgh_storage::aof::replay::{AofEnd, Replay, ReplayOptions};
-use simurgh_storage::json::Author;
 
 /// The mark of a record lies within so many bytes of its beginning.
 const HEAD_BYTES: usize = 64;

@@ -10,7 +10,7 @@ use simurgh_cluster::replication::StreamCommands;
 use simurgh_protocol::command::{Lookup, check_arity, each_key, lookup};
 use simurgh_protocol::resp::encode_command;
 use simurgh_protocol::{Args, HashSlot, SlotSet};
-use simurgh_storage::json::Author;
+use simurgh_storage::Author;
 use simurgh_storage::rdb::missing::MissingKey;
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use crate::document::Json;
 use crate::editor::{Edited, Editor, work_within};
 use crate::error::JsonError;
 use crate::path::Path;
-use simurgh_extension::FamilyContext;
+use simurgh_extension::{Author, FamilyContext};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 
@@ -21,15 +21,20 @@ pub(super) struct PathArgument<'a> {
 
 impl<'a> PathArgument<'a> {
     /// Without the argument it is the root as a legacy path.
-    pub fn parse(args: &Args<'_>, text: Option<&'a [u8]>) -> Result<Self, JsonError> {
+    pub fn parse(author: Author, args: &Args<'_>, text: Option<&'a [u8]>) -> Result<Self, JsonError> {
         let text = text.unwrap_or(b".");
-        Ok(Self { path: Path::of_request(args, text)?, text })
+        Ok(Self { path: Path::of_request(author, args, text)?, text })
     }
 
     /// The path after the key, of a command that takes at most `count_max` words.
-    pub fn after_key(args: &Args<'a>, count_max: usize, command: &'static str) -> Result<Self, CommandError> {
+    pub fn after_key(
+        author: Author,
+        args: &Args<'a>,
+        count_max: usize,
+        command: &'static str,
+    ) -> Result<Self, CommandError> {
         at_most(args, count_max, command)?;
-        Ok(Self::parse(args, args.get(2))?)
+        Ok(Self::parse(author, args, args.get(2))?)
     }
 
     /// See [`missing_path`].

@@ -3,10 +3,10 @@
 use super::access::{Context, PathArgument, at_most, integer, look, with_code, wrong_value};
 use super::answers::{Update, answer_each};
 use super::format::{Format, expand};
-use crate::author::Author;
 use crate::path::{Work, from_start};
 use crate::text;
 use crate::value::{Change, Container, Node, Value};
+use simurgh_extension::Author;
 use simurgh_protocol::{Args, CommandError, Reply};
 use std::ops::Range;
 
@@ -15,7 +15,7 @@ pub(super) const OUT_OF_BOUNDS: CommandError = CommandError::Text("ERR index out
 
 /// `JSON.ARRAPPEND key path value [value ...]`: adds the values to each array, and answers the new lengths.
 pub fn arrappend(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let path = PathArgument::parse(args, args.get(2))?;
+    let path = PathArgument::parse(cx.author(), args, args.get(2))?;
     let update = Update { key: args.at(1), path: &path, event: "json.arrappend" };
     let lengths = insert(cx, &update, None, &args.skip(3))?;
     update.answer(cx.reply(), lengths, || path.missing_as_written(NOT_AN_ARRAY), Reply::count)
@@ -23,7 +23,7 @@ pub fn arrappend(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErr
 
 /// `JSON.ARRINSERT key path index value [value ...]`: inserts the values before an index, and answers the new lengths.
 pub fn arrinsert(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let path = PathArgument::parse(args, args.get(2))?;
+    let path = PathArgument::parse(cx.author(), args, args.get(2))?;
     let update = Update { key: args.at(1), path: &path, event: "json.arrinsert" };
     let lengths = insert(cx, &update, Some(integer(args.at(3))?), &args.skip(4))?;
     update.answer(cx.reply(), lengths, || path.missing(NOT_AN_ARRAY), Reply::count)
@@ -54,7 +54,7 @@ pub fn arrpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     let has_format = args.is(2, "FORMAT") && args.get(3).is_some_and(|word| integer(word).is_err());
     let path_at = if has_format { 4 } else { 2 };
     at_most(args, path_at + 2, "json.arrpop")?;
-    let path = PathArgument::parse(args, args.get(path_at))?;
+    let path = PathArgument::parse(cx.author(), args, args.get(path_at))?;
     let author = path.path.author;
     let is_answered = cx.client_limits().is_some() && !author.is_foreign();
     let format =
@@ -85,7 +85,7 @@ pub fn arrpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 
 /// `JSON.ARRTRIM key path start stop`: keeps the elements from `start` to `stop`, and answers the new lengths.
 pub fn arrtrim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let path = PathArgument::after_key(args, 5, "json.arrtrim")?;
+    let path = PathArgument::after_key(cx.author(), args, 5, "json.arrtrim")?;
     let (start, stop) = (integer(args.at(3))?, integer(args.at(4))?);
     let update = Update { key: args.at(1), path: &path, event: "json.arrtrim" };
     let lengths = update.shift(cx, |value| {
@@ -104,7 +104,7 @@ pub fn arrtrim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 
 /// `JSON.ARRINDEX key path value [start [stop]]`: where a value first stands in each array, or -1.
 pub fn arrindex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let path = PathArgument::after_key(args, 6, "json.arrindex")?;
+    let path = PathArgument::after_key(cx.author(), args, 6, "json.arrindex")?;
     let wanted = text::parse(args.at(3)).map_err(with_code)?;
     let (start, stop) = (args.get(4).map_or(Ok(0), integer)?, args.get(5).map_or(Ok(0), integer)?);
     let search = |array: Container<'_>| index_of(array, wanted.value(), searched_range(start, stop, array.len()));

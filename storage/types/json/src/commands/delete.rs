@@ -1,20 +1,20 @@
 //! The commands that remove and empty values.
 
 use super::access::{Context, NO_KEY, PathArgument, edit, in_own_words};
-use crate::author::Author;
 use crate::document::Json;
 use crate::editor::{Editor, Overlap};
 use crate::error::JsonError;
 use crate::number::Number;
 use crate::path::Path;
 use crate::value::{Change, Container, Kind, Node, Value};
+use simurgh_extension::Author;
 use simurgh_protocol::{Args, CommandError};
 use std::cmp::{Ordering, Reverse};
 
 /// `JSON.DEL key [path]` and `JSON.FORGET`: removes the matches, and counts them. The key goes with the root or its last item.
 pub fn del(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     // As in Redis, further arguments are skipped.
-    let (key, path) = (args.at(1), PathArgument::parse(args, args.get(2))?.path);
+    let (key, path) = (args.at(1), PathArgument::parse(cx.author(), args, args.get(2))?.path);
     let (count, is_gone) = if path.is_root() {
         let exists = cx.edit(key, |document: Option<&mut Json>, _| Ok(document.is_some())).map_err(in_own_words)?;
         (usize::from(exists), exists)
@@ -110,7 +110,7 @@ fn order_of_removal(left: &[u8], right: &[u8]) -> Ordering {
 
 /// `JSON.CLEAR key [path]`: empties arrays and objects, sets numbers to 0, and counts those that this changes.
 pub fn clear(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let path = PathArgument::after_key(args, 3, "json.clear")?.path;
+    let path = PathArgument::after_key(cx.author(), args, 3, "json.clear")?.path;
     let changed = edit(cx, args.at(1), "json.clear", |editor| {
         let locations = editor.locate_outermost(&path)?;
         editor.change_each(&locations, |value| {

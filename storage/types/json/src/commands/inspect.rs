@@ -12,7 +12,7 @@ const NOT_AN_OBJECT: &str = " or not an object";
 
 /// `JSON.TYPE key [path]`: the type of each match. RESP3 has one more array around the reply.
 pub fn type_of(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let path = PathArgument::after_key(args, 3, "json.type")?.path;
+    let path = PathArgument::after_key(cx.author(), args, 3, "json.type")?.path;
     look(cx, args.at(1), |document, reply| {
         let matches = document.map(|document| document.select(&path)).transpose()?;
         let write = |reply: &mut Reply, value: &Value<'_>| reply.bulk(value.type_name().as_bytes());
@@ -45,7 +45,7 @@ struct Description {
 impl Description {
     fn answer(&self, cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         // As in Redis, further arguments are skipped.
-        let path = PathArgument::parse(args, args.get(2))?;
+        let path = PathArgument::parse(cx.author(), args, args.get(2))?;
         look(cx, args.at(1), |document, reply| match document {
             Some(document) if path.path.is_legacy() => self.describe_first(document, &path, reply),
             Some(document) => self.describe_all(document, &path, reply),
@@ -156,7 +156,7 @@ pub fn debug(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 fn memory(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     at_most(args, 4, "json.debug")?;
     let key = args.get(2).ok_or(CommandError::WrongArity("json.debug"))?;
-    let path = PathArgument::parse(args, args.get(3))?;
+    let path = PathArgument::parse(cx.author(), args, args.get(3))?;
     look(cx, key, |document, reply| {
         let sizes: Vec<usize> = match document {
             Some(document) if path.path.is_root() => vec![document.bytes()],

@@ -2,7 +2,6 @@
 
 use super::access::{Context, in_own_words};
 use super::set::{Condition, NOT_AT_ROOT, add_to, answer, replace_each, set_matches};
-use crate::author::Author;
 use crate::document::Json;
 use crate::editor::{Editor, work_within};
 use crate::error::JsonError;
@@ -22,7 +21,7 @@ pub fn mset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let mut applied: Vec<&[u8]> = vec![b"JSON.MSET"];
     let mut work = work_within(cx.client_limits());
     for at in (1..args.len()).step_by(3) {
-        let path = Path::of_request(args, args.at(at + 1))?;
+        let path = Path::of_request(cx.author(), args, args.at(at + 1))?;
         let value = text::parse_as(path.author, args.at(at + 2))?;
         if set_in_draft(cx, &mut drafts, &mut work, args.at(at), &path, value)? {
             applied.extend(args.from(at).take(3));
@@ -35,7 +34,7 @@ pub fn mset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         cx.notify("json.mset", key);
     }
     // A replica of another release might refuse a part that was passed over.
-    if (2..args.len()).contains(&applied.len()) && !Author::of(args).is_foreign() {
+    if (2..args.len()).contains(&applied.len()) && !cx.author().is_foreign() {
         cx.log_instead(&applied);
     }
     answer(cx, applied.len() == args.len())

@@ -3,13 +3,13 @@
 use super::access::{Context, NO_KEY, PathArgument, at_most, edit, with_code, wrong_value};
 use super::answers::{Update, answer_each, is_resp3};
 use super::get::write_resp;
-use crate::author::Author;
 use crate::editor::Editor;
 use crate::error::JsonError;
 use crate::number::{Arithmetic, Number};
 use crate::precision::Precision;
 use crate::text::{self, TextWriter};
 use crate::value::{Change, Node, Value};
+use simurgh_extension::Author;
 use simurgh_protocol::{Args, CommandError, Reply};
 
 /// `JSON.NUMINCRBY key path number`: adds to each number, and answers the results.
@@ -33,7 +33,7 @@ fn calculate(
     operator: Arithmetic,
     name: &'static str,
 ) -> Result<(), CommandError> {
-    let path = PathArgument::after_key(args, 4, name)?;
+    let path = PathArgument::after_key(cx.author(), args, 4, name)?;
     let operand = text::parse_as(path.path.author, args.at(3)).map_err(with_code)?;
     let results = edit(cx, args.at(1), name, |editor| {
         let locations = editor.locate(&path.path)?;
@@ -125,7 +125,7 @@ fn answer_numbers(
 /// `JSON.STRAPPEND key [path] string`: extends each string, and answers the new lengths in bytes.
 pub fn strappend(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     at_most(args, 4, "json.strappend")?;
-    let path = PathArgument::parse(args, args.get(2).filter(|_| args.len() == 4))?;
+    let path = PathArgument::parse(cx.author(), args, args.get(2).filter(|_| args.len() == 4))?;
     let operand = text::parse(args.at(args.len() - 1)).map_err(with_code)?;
     let not_a_string = || wrong_value("string", &String::from_utf8_lossy(&operand.value().to_text()));
     let update = Update { key: args.at(1), path: &path, event: "json.strappend" };
@@ -139,7 +139,7 @@ pub fn strappend(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErr
 
 /// `JSON.TOGGLE key path`: negates each boolean, and answers the results. A legacy path gets a word, and a JSONPath numbers.
 pub fn toggle(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let path = PathArgument::after_key(args, 3, "json.toggle")?;
+    let path = PathArgument::after_key(cx.author(), args, 3, "json.toggle")?;
     let update = Update { key: args.at(1), path: &path, event: "json.toggle" };
     let flags = update.run(cx, |value| {
         let Value::Boolean(flag) = value else { return Ok((None, None)) };

@@ -2,7 +2,6 @@
 
 use super::access::{Context, edit};
 use super::arrays::OUT_OF_BOUNDS;
-use crate::author::Author;
 use crate::document::Json;
 use crate::editor::{Editor, Overlap};
 use crate::error::JsonError;
@@ -11,6 +10,7 @@ use crate::path::{LastStep, Path};
 use crate::precision::{Precision, Rounding};
 use crate::text;
 use crate::value::{Change, DEPTH_MAX, Node, Value};
+use simurgh_extension::Author;
 use simurgh_protocol::{Args, CommandError};
 
 pub(super) const NOT_AT_ROOT: CommandError = CommandError::Text("ERR new objects must be created at the root");
@@ -27,7 +27,7 @@ pub(super) enum Condition {
 /// `JSON.SET key path value [NX | XX] [FPHA type]`: replaces each match, or adds a member. It answers a null if it does neither.
 pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (condition, precision) = set_options(args)?;
-    let (key, path) = (args.at(1), Path::of_request(args, args.at(2))?);
+    let (key, path) = (args.at(1), Path::of_request(cx.author(), args, args.at(2))?);
     let rounding = precision.map(if path.author.is_foreign() { Rounding::Exact } else { Rounding::Printed });
     let value = text::parse_with_precision(path.author, args.at(3), rounding)?;
     if matches!(rounding, Some(Rounding::Exact(_))) && is_rounded_in_part(value.value()) {
@@ -196,7 +196,7 @@ pub(super) fn add_to(
 /// `JSON.MERGE key path patch`: applies a merge patch to each match. Without a match, it stores the patch as JSON.SET would.
 pub fn merge(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     (4..args.len()).step_by(2).try_for_each(|at| check_format(args, at))?;
-    let (key, path) = (args.at(1), Path::of_request(args, args.at(2))?);
+    let (key, path) = (args.at(1), Path::of_request(cx.author(), args, args.at(2))?);
     let patch = text::parse_as(path.author, args.at(3))?;
     let is_merged = match edit(cx, key, "json.merge", |editor| merge_matches(editor, &path, &patch))? {
         Some(is_merged) => is_merged,

@@ -4,10 +4,10 @@ use super::pattern::Extent;
 use super::select::{MATCH_STEPS, Selection};
 use super::syntax::{Expression, Function, Query, Relation};
 use super::terms::{Term, Terms};
-use crate::author::Author;
 use crate::error::JsonError;
 use crate::number::Arithmetic;
 use crate::value::Value;
+use simurgh_extension::Author;
 use std::cmp::Ordering;
 
 impl<'a> Selection<'a, '_> {

@@ -17,11 +17,11 @@ mod tokens;
 pub(crate) use select::{Work, from_start};
 pub(crate) use terms::Term;
 
-use crate::author::Author;
 use crate::error::JsonError;
 use crate::value::Value;
 use parser::Parser;
 use select::{Selection, keep};
+use simurgh_extension::Author;
 use simurgh_protocol::Args;
 use syntax::{Expression, Query, Selector};
 
@@ -56,9 +56,9 @@ impl Path {
     }
 
     /// Reads a path of this request.
-    pub(crate) fn of_request(args: &Args<'_>, text: &[u8]) -> Result<Self, JsonError> {
+    pub(crate) fn of_request(author: Author, args: &Args<'_>, text: &[u8]) -> Result<Self, JsonError> {
         let is_always_logged = args.is(0, "JSON.MSET") || args.is(0, "JSON.ARRPOP");
-        let path = Self { author: Author::of(args), is_always_logged, ..Self::parse(text)? };
+        let path = Self { author, is_always_logged, ..Self::parse(text)? };
         // RedisJSON 2.8.3 reads some escapes and keeps the backslash of others. It takes `$ .a` for a legacy path.
         if path.author.may_be_stack() && (text.contains(&b'\\') || text.starts_with(b"$ ")) {
             return Err(JsonError::UncertainResult);

@@ -3,9 +3,9 @@
 use super::pattern::Patterns;
 use super::syntax::{Expression, Filter, Segment, Selector, Slice};
 use super::terms::Term;
-use crate::author::Author;
 use crate::error::JsonError;
 use crate::value::{Container, Value};
+use simurgh_extension::Author;
 use simurgh_protocol::meter::Meter;
 
 /// The steps that any request may take. A step is about 20 ns.

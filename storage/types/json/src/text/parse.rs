@@ -1,12 +1,12 @@
 //! From text to a value. `serde_json` checks the syntax and the depth, and feeds the builder without a tree in between.
 
 use super::redis_floats::as_redis_reads;
-use crate::author::Author;
 use crate::error::JsonError;
 use crate::number::Number;
 use crate::precision::Rounding;
 use crate::value::{Builder, Kind, Node, Open, Value};
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use simurgh_extension::Author;
 use std::borrow::Cow;
 use std::fmt;
 

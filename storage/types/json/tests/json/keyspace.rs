@@ -1,6 +1,6 @@
 //! A keyspace in memory, and the rows that a server would have for the commands.
 
-use simurgh_extension::{ClientLimits, Editor, Extension, FamilyContext, Reader};
+use simurgh_extension::{Author, ClientLimits, Editor, Extension, FamilyContext, Reader};
 use simurgh_json::commands;
 use simurgh_protocol::resp::{Protocol, Range};
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -42,6 +42,7 @@ pub struct Keyspace {
     pub values: BTreeMap<Vec<u8>, Option<Box<dyn Extension>>>,
     pub limits: Option<ClientLimits>,
     pub reply: Reply,
+    author: Author,
     /// The events of the last request, with their keys.
     pub events: Vec<(&'static str, Vec<u8>)>,
     /// Whether the last request would be recorded.
@@ -58,6 +59,7 @@ impl Keyspace {
             values: BTreeMap::new(),
             limits: Some(ClientLimits { bulk_max: 512 << 20, memory_max: 0 }),
             reply: Reply::new(protocol),
+            author: Author::Simurgh,
             events: Vec::new(),
             has_changed: false,
             logged: None,
@@ -79,6 +81,7 @@ impl Keyspace {
 
     pub fn execute(&mut self, args: &Args<'_>) {
         let start = self.reply.len();
+        self.author = Author::of_record(args.at(0));
         self.events.clear();
         self.has_changed = false;
         self.logged = None;
@@ -134,6 +137,10 @@ impl FamilyContext for Keyspace {
 
     fn notify(&mut self, event: &'static str, key: &[u8]) {
         self.events.push((event, key.to_vec()));
+    }
+
+    fn author(&self) -> Author {
+        self.author
     }
 
     fn client_limits(&self) -> Option<ClientLimits> {

@@ -165,7 +165,7 @@ fn sample_at(cx: &dyn SeriesContext, args: &Args<'_>, at: usize) -> Result<Sampl
 
 /// A write of Redis's keeps its spelling, so that a replay follows the same rules.
 fn recorded_name<'a>(cx: &dyn SeriesContext, args: &Args<'a>, usual: &'a str) -> &'a [u8] {
-    if cx.first_run_by(args.at(0)).is_some() { args.at(0) } else { usual.as_bytes() }
+    if cx.first_run_by().is_some() { args.at(0) } else { usual.as_bytes() }
 }
 
 fn in_own_words(error: CommandError) -> CommandError {
@@ -175,7 +175,7 @@ fn in_own_words(error: CommandError) -> CommandError {
 /// `TS.ADD key time value [ON_DUPLICATE policy]`, with the options of TS.CREATE for a new series.
 pub fn add(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandError> {
     let (sample, options) = (sample_at(cx, args, 1)?, Options { args: *args, first: 4 });
-    let redis = cx.first_run_by(args.at(0));
+    let redis = cx.first_run_by();
     let write = Write { sample, is_increment: false, policy: options.policy("ON_DUPLICATE")?, redis };
     let (mut digits, is_now) = (itoa::Buffer::new(), args.at(2) == b"*");
     let time = if is_now { digits.format(sample.time).as_bytes() } else { args.at(2) };
@@ -229,7 +229,7 @@ fn load_all(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandEr
 }
 
 fn add_one(cx: &mut dyn SeriesContext, args: &Args<'_>, at: usize) -> Result<Written, CommandError> {
-    let redis = cx.first_run_by(args.at(0));
+    let redis = cx.first_run_by();
     let write = Write { sample: sample_at(cx, args, at)?, is_increment: false, policy: None, redis };
     write.apply(cx, args.at(at), "ts.add")?.ok_or(NO_SERIES)
 }
@@ -261,7 +261,7 @@ fn increment(cx: &mut dyn SeriesContext, args: &Args<'_>, name: &'static str, si
     let time = given.map_or_else(|| time_of(cx, b"*"), |word| parse_time(word).ok_or(INVALID_TIME))?;
     // Adding to zero keeps a new series from beginning with -0.
     let sample = Sample { time, value: 0.0 + sign * amount };
-    let redis = cx.first_run_by(args.at(0));
+    let redis = cx.first_run_by();
     let write = Write { sample, is_increment: true, policy: Some(DuplicatePolicy::Last), redis };
     let mut digits = itoa::Buffer::new();
     let record = [recorded_name(cx, args, name), args.at(1), args.at(2), b"TIMESTAMP", digits.format(time).as_bytes()];

@@ -29,7 +29,7 @@ pub fn alter(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandE
     let revives = |series: &Series| {
         options.settings(series.settings).is_ok_and(|settings| revives_by_retention(series, settings.retention))
     };
-    let is_in_doubt = cx.first_run_by(args.at(0)).is_some() && cx.peek(key, revives) == Some(true);
+    let is_in_doubt = cx.first_run_by().is_some() && cx.peek(key, revives) == Some(true);
     let doubt = cx.defer(is_in_doubt.then(|| revived(key)))?;
     cx.change(key, |series| {
         series.alter(Settings { encoding: series.settings.encoding, ..options.settings(series.settings)? });

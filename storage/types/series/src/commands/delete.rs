@@ -20,7 +20,7 @@ pub fn del(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandErr
     let has_rules = cx.peek(key, |series| !series.rules.is_empty()) == Some(true);
     let links = has_rules.then(|| Links::of(cx, key)).transpose()?;
     load_change(cx, key, links.as_ref(), Span::Removal(from, to))?;
-    let is_marked = cx.first_run_by(args.at(0)).is_some();
+    let is_marked = cx.first_run_by().is_some();
     let is_from_redis = is_marked && links.as_ref().is_some_and(|it| !it.destinations.is_empty());
     let doubt = if is_marked { doubt(cx, key, (from, to), links.as_ref())? } else { None };
     let doubt = cx.defer(doubt)?;

@@ -79,7 +79,7 @@ impl<'a> Options<'a> {
         // Redis 8.10 records an increment with its time appended, which is no label.
         let is_increment = self.args.is(0, "TS.INCRBY") || self.args.is(0, "TS.DECRBY");
         let ends_with_time = is_increment && self.find("TIMESTAMP") == Some(self.args.len() - 1);
-        let appended = usize::from(ends_with_time && cx.first_run_by(self.args.at(0)) == Some(RedisRelease::Unknown));
+        let appended = usize::from(ends_with_time && cx.first_run_by() == Some(RedisRelease::Unknown));
         let count = ((self.args.len() - first) / 2).saturating_sub(appended);
         if count > LABELS_MAX && cx.client_limits().is_some() {
             return Err(CommandError::Text("ERR TSDB: a series has at most 1024 labels"));
@@ -94,7 +94,7 @@ impl<'a> Options<'a> {
 
     /// An empty series for the key in argument 1.
     pub fn new_series(&self, cx: &dyn SeriesContext) -> Result<Series, CommandError> {
-        if cx.first_run_by(self.args.at(0)).is_some() && KEYWORDS.iter().any(|keyword| self.args.is(1, keyword)) {
+        if cx.first_run_by().is_some() && KEYWORDS.iter().any(|keyword| self.args.is(1, keyword)) {
             return Err(CommandError::Text("ERR TSDB: Redis may have taken this key for an option"));
         }
         let labels = self.labels(cx)?.unwrap_or_default();

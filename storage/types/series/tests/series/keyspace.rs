@@ -58,10 +58,6 @@ impl SeriesContext for Keyspace {
         Defaults::default()
     }
 
-    fn first_run_by(&self, _name: &[u8]) -> Option<simurgh_series::RedisRelease> {
-        None
-    }
-
     fn reach(&mut self, _partners: &[Box<[u8]>]) -> Result<(), CommandError> {
         Ok(())
     }
@@ -126,6 +122,10 @@ impl FamilyContext for Keyspace {
 
     fn now_ms(&self) -> i64 {
         1000
+    }
+
+    fn author(&self) -> simurgh_extension::Author {
+        simurgh_extension::Author::Simurgh
     }
 
     fn client_limits(&self) -> Option<ClientLimits> {

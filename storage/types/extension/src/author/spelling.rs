@@ -1,29 +1,11 @@
-//! Which server has first run a write. Servers log JSON commands as their clients sent them, but give some of them different results.
+//! The stored form of an [`Author`]: the letter case of a command's name, such as `jsoN.DEL`.
 //!
-//! The letter case of `JSON` in a command's name says whose rules apply. So the answer stays with the command in our log, a journal
-//! or a migration, no offset of a stream moves, and every other server still reads the command. A client's own spelling never
-//! counts: the node removes a mark from the name before the command runs.
+//! So the author stays with its command in our log, a journal or a migration, no offset of a stream moves, and every other server
+//! still reads the command. A client's own spelling never counts: the node removes a mark from the name before the command runs.
 
+use super::Author;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Categories, Command};
-
-/// The server by whose rules a write runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Author {
-    /// This server.
-    #[default]
-    Simurgh,
-    /// RedisJSON before version 8.
-    RedisStack,
-    /// Redis 8.0 and 8.2.0.
-    EarlyRedis8,
-    /// Any later Redis.
-    Redis8,
-    /// One of those three. A write on which they differ is refused.
-    SomeRedis,
-    /// Valkey's JSON module.
-    Valkey,
-}
 
 /// Stored logs have these spellings, so they never change.
 const MARKS: [(Author, &[u8; 5]); 5] = [
@@ -35,28 +17,26 @@ const MARKS: [(Author, &[u8; 5]); 5] = [
 ];
 
 impl Author {
-    /// Whether Redis 8 may have run this command of a Bloom filter. Its spelling is then like `Bf.rESERVE`, which no client has by habit.
+    /// The author that the name of a recorded command stores.
+    ///
+    /// The mark of a Bloom filter is like `Bf.rESERVE`. That of a time series is like `tS.aDD` for Redis Stack, and like `Ts.aDD`
+    /// for any other Redis. No client spells a name so by habit.
     #[must_use]
-    pub fn has_bloom_mark(name: &[u8]) -> bool {
-        matches!(name, [b'B', b'f', b'.', b'a'..=b'z', b'A'..=b'Z', ..])
-    }
-
-    /// Who has run this command of a time series. Redis Stack's spelling is like `tS.aDD`, and that of any other Redis like `Ts.aDD`.
-    #[must_use]
-    pub fn of_series(name: &[u8]) -> Self {
+    #[inline]
+    pub fn of_record(name: &[u8]) -> Self {
         match name {
             [b't', b'S', b'.', b'a'..=b'z', b'A'..=b'Z', ..] => Self::RedisStack,
-            [b'T', b's', b'.', b'a'..=b'z', b'A'..=b'Z', ..] => Self::SomeRedis,
-            _ => Self::Simurgh,
+            [b'T', b's', b'.', b'a'..=b'z', b'A'..=b'Z', ..] | [b'B', b'f', b'.', b'a'..=b'z', b'A'..=b'Z', ..] => {
+                Self::SomeRedis
+            }
+            _ => MARKS.iter().find(|(_, mark)| name.starts_with(*mark)).map_or(Self::Simurgh, |(author, _)| *author),
         }
     }
 
     /// Whether a name has any author's mark.
     #[must_use]
     pub fn is_marked(name: &[u8]) -> bool {
-        MARKS.iter().any(|(_, mark)| name.starts_with(*mark))
-            || Self::has_bloom_mark(name)
-            || Self::of_series(name).is_foreign()
+        Self::of_record(name).is_foreign()
     }
 
     /// Whether the name in this request for `command` has any author's mark.
@@ -64,10 +44,6 @@ impl Author {
     #[inline]
     pub fn marks(command: Command, args: &Args<'_>) -> bool {
         Self::matters_to(command.spec().categories) && Self::is_marked(args.at(0))
-    }
-
-    pub(crate) fn of(args: &Args<'_>) -> Self {
-        MARKS.iter().find(|(_, mark)| args.at(0).starts_with(*mark)).map_or(Self::Simurgh, |(author, _)| *author)
     }
 
     /// Whether commands of these categories may need a mark.
@@ -115,20 +91,36 @@ impl Author {
             self.mark(name);
         }
     }
+}
 
-    pub(crate) fn is_foreign(self) -> bool {
-        self != Self::Simurgh
+#[cfg(test)]
+mod tests {
+    use super::Author::{self, EarlyRedis8, Redis8, RedisStack, Simurgh, SomeRedis, Valkey};
+
+    fn stored(author: Author, name: &str) -> (String, Author) {
+        let mut name = name.as_bytes().to_vec();
+        author.mark(&mut name);
+        let read = Author::of_record(&name);
+        (String::from_utf8(name).unwrap(), read)
     }
 
-    pub(crate) fn may_be_stack(self) -> bool {
-        matches!(self, Self::RedisStack | Self::SomeRedis)
-    }
-
-    pub(crate) fn may_be_redis_8(self) -> bool {
-        matches!(self, Self::EarlyRedis8 | Self::Redis8 | Self::SomeRedis)
-    }
-
-    pub(crate) fn is_redis(self) -> bool {
-        self == Self::RedisStack || self.may_be_redis_8()
+    #[test]
+    fn a_record_keeps_as_much_of_its_author_as_its_family_needs() {
+        for (author, name, spelled, read) in [
+            (Simurgh, "JSON.DEL", "JSON.DEL", Simurgh),
+            (RedisStack, "JSON.DEL", "jsoN.DEL", RedisStack),
+            (EarlyRedis8, "json.del", "JsOn.del", EarlyRedis8),
+            (Redis8, "JSON.DEL", "JsoN.DEL", Redis8),
+            (SomeRedis, "JSON.DEL", "JSoN.DEL", SomeRedis),
+            (Valkey, "JSON.DEL", "jSOn.DEL", Valkey),
+            (Redis8, "BF.RESERVE", "Bf.rESERVE", SomeRedis),
+            (RedisStack, "BF.RESERVE", "BF.RESERVE", Simurgh),
+            (RedisStack, "TS.ADD", "tS.aDD", RedisStack),
+            (Redis8, "TS.ADD", "Ts.aDD", SomeRedis),
+            (Simurgh, "Ts.Add", "Ts.Add", Simurgh),
+            (Redis8, "SETEX", "SETEX", Simurgh),
+        ] {
+            assert_eq!(stored(author, name), (spelled.to_owned(), read), "{author:?} {name}");
+        }
     }
 }
