@@ -44,6 +44,11 @@ const FLOORS: &[(&str, &str, Uses)] = &[
     ("simurgh-scripting", "actors/scripting", Uses::Only(&["simurgh-protocol"])),
     ("simurgh-kernel", "actors/kernel", Uses::Only(&["simurgh-protocol", "simurgh-processor"])),
     ("simurgh-log", "actors/log", Uses::AllBelow),
+    (
+        "simurgh-script-registry",
+        "actors/scripting/registry",
+        Uses::Only(&["simurgh-protocol", "simurgh-storage", "simurgh-scripting", "simurgh-kernel"]),
+    ),
     ("simurgh-store", "actors/store", Uses::AllBelow),
     ("simurgh-node", "actors/node", Uses::AllBelow),
     ("simurgh-replication", "actors/replication", Uses::AllBelow),

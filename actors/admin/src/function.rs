@@ -13,13 +13,13 @@ use simurgh_node::replies::{bulk_array, number_field, text_field};
 use simurgh_protocol::command::ConnectionCommand;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::{Args, CommandError, Reply, planted};
+use simurgh_script_registry::engines::tidy_engines;
+use simurgh_script_registry::functions::{Libraries, LoadRules, LoadTimeLimit, register};
+use simurgh_script_registry::replay::{collision, policy};
+use simurgh_script_registry::running::{NotKilled, ScriptKind};
 use simurgh_scripting::{Callable, Function, Library};
 use simurgh_storage::Shards;
 use simurgh_storage::rdb::functions;
-use simurgh_store::scripting::engines::tidy_engines;
-use simurgh_store::scripting::functions::{Libraries, LoadRules, LoadTimeLimit, register};
-use simurgh_store::scripting::replay::{collision, policy};
-use simurgh_store::scripting::running::{NotKilled, ScriptKind};
 
 const HELP: [&str; 36] = [
     "LOAD [REPLACE] <FUNCTION CODE>",

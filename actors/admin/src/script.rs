@@ -4,10 +4,10 @@ use super::scripting::{NO_SCRIPT, read};
 use simurgh_node::client::Client;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_script_registry::cache::digest_of;
+use simurgh_script_registry::running::{NotKilled, ScriptKind};
 use simurgh_scripting::sha1_hex;
 use simurgh_storage::Shards;
-use simurgh_store::scripting::cache::digest_of;
-use simurgh_store::scripting::running::{NotKilled, ScriptKind};
 
 const HELP: [&str; 14] = [
     "DEBUG (YES|SYNC|NO)",
@@ -70,7 +70,7 @@ pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
         return Err(CommandError::Text("ERR SCRIPT FLUSH only support SYNC|ASYNC option"));
     }
     client.node.scripting.cache().flush();
-    simurgh_store::scripting::engines::tidy_engines(&client.node.scripting);
+    simurgh_script_registry::engines::tidy_engines(&client.node.scripting);
     client.reply.ok();
     Ok(())
 }

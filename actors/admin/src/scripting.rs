@@ -7,10 +7,10 @@ use simurgh_node::execution::script::run_script;
 use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_script_registry::cache::digest_of;
+use simurgh_script_registry::{Engines, with_engine};
 use simurgh_scripting::{Callable, Script, ScriptEngine, ScriptFlags, sha1_hex};
 use simurgh_storage::Shards;
-use simurgh_store::scripting::cache::digest_of;
-use simurgh_store::scripting::{Engines, with_engine};
 use std::sync::Arc;
 
 pub(super) const NO_SCRIPT: CommandError = CommandError::Text("NOSCRIPT No matching script. Please use EVAL.");

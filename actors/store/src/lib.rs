@@ -8,7 +8,7 @@
 //! | `persistence` | the `Store`; the snapshotter, the checkpointer, loading and recovery |
 //! | `routes` | the slots that a node of a cluster serves |
 //! | `shard` | the shard actor: its messages, its mailbox, and the hold of the request path |
-//! | `scripting`, `indexes` | script cache, function libraries, engines; search indexes and their feed |
+//! | `indexes` | search indexes and their feed |
 //! | `memory` | the estimate of the memory in use |
 //! | `role` | what the role's actor publishes, and its messages |
 //! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
@@ -29,7 +29,6 @@ pub mod news;
 pub mod persistence;
 pub mod role;
 pub mod routes;
-pub mod scripting;
 pub mod services;
 pub mod shard;
 pub mod stats;

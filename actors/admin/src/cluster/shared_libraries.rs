@@ -9,7 +9,7 @@ use simurgh_cluster::group::{MapChange, Order, SharedTexts};
 use simurgh_node::client::Client;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_store::scripting::functions::{Collision, Libraries, LoadRules, register};
+use simurgh_script_registry::functions::{Collision, Libraries, LoadRules, register};
 
 pub fn is_on(client: &Client) -> bool {
     let live = client.live();

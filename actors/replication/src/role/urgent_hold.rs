@@ -3,8 +3,8 @@
 use super::change::close_all_clients;
 use super::handles::RoleHandles;
 use simurgh_kernel::time;
+use simurgh_script_registry::running::ScriptKind;
 use simurgh_store::control::pause::WriteFence;
-use simurgh_store::scripting::running::ScriptKind;
 use simurgh_store::shard::AllShards;
 use std::pin::pin;
 use std::time::Duration;

@@ -2,8 +2,8 @@
 
 use simurgh_cluster::group::SharedTexts;
 use simurgh_node::Node;
-use simurgh_store::scripting::Scripting;
-use simurgh_store::scripting::functions::{Collision, LibraryError, LoadRules, register};
+use simurgh_script_registry::Scripting;
+use simurgh_script_registry::functions::{Collision, LibraryError, LoadRules, register};
 use simurgh_store::shard::ShardMessage;
 
 pub(super) async fn follow(node: &Node, shared: &SharedTexts) {

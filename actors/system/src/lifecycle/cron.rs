@@ -9,7 +9,7 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::execution::eviction::keep_room;
 use simurgh_node::observers::NO_CLIENT;
-use simurgh_store::scripting::engines::tidy_engines;
+use simurgh_script_registry::engines::tidy_engines;
 use simurgh_store::shard::local_expiries::LocalKey;
 use simurgh_store::shard::prefixes::PrefixCount;
 use simurgh_store::shard::{Effort, ShardMessage, defrag, expiry};

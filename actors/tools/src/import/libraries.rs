@@ -10,9 +10,9 @@ use crate::remote::{RemoteServer, text_of};
 use crate::reply_fields::{field, items_of};
 use anyhow::{Result, anyhow, bail, ensure};
 use simurgh_protocol::resp::decode::Value;
+use simurgh_script_registry::Scripting;
+use simurgh_script_registry::functions::{Collision, Libraries, LibraryError, LoadRules, LoadTimeLimit};
 use simurgh_storage::rdb::functions;
-use simurgh_store::scripting::Scripting;
-use simurgh_store::scripting::functions::{Collision, Libraries, LibraryError, LoadRules, LoadTimeLimit};
 use simurgh_store::verdict::{LossKind, Verdict};
 use std::collections::BTreeSet;
 

@@ -2,8 +2,8 @@
 
 use super::{Incoming, Prepared};
 use simurgh_protocol::command::{Command, Lookup};
+use simurgh_script_registry::Scripting;
 use simurgh_storage::Layout;
-use simurgh_store::scripting::Scripting;
 use simurgh_store::shard::placement::{Placement, place};
 
 fn may_be_plugin(prepared: &Prepared) -> bool {

@@ -41,10 +41,10 @@ use crate::execution::admit::user_limits::check_limits;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Origin, TableError, check_arity};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_script_registry::intent::may_write;
 use simurgh_scripting::ScriptFlags;
 use simurgh_storage::Effects;
 use simurgh_store::control::pause::{Paused, clock_ms};
-use simurgh_store::scripting::intent::may_write;
 
 const SAVE_FAILED: CommandError = CommandError::Text(
     "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the \

@@ -6,7 +6,7 @@ use crate::client::session::Session;
 use simurgh_cluster::role::Role;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_protocol::{Args, CommandError, planted};
-use simurgh_store::scripting::intent::declares_writes;
+use simurgh_script_registry::intent::declares_writes;
 use std::sync::atomic::Ordering::Relaxed;
 
 const NO_PRIMARY: CommandError = CommandError::Text("MASTERDOWN This node knows of no primary in its group.");

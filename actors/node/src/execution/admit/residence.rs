@@ -10,6 +10,7 @@ use crate::execution::eviction::dropping::drop_everything;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup, OtherDatabases};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_script_registry::intent::may_write;
 use simurgh_storage::cold::{LoadError, Need};
 use simurgh_storage::pages::PageRequest;
 use simurgh_storage::residence::{each_needed_key, is_ready, load_for, may_overwrite_unread, need_of};
@@ -17,7 +18,6 @@ use simurgh_storage::{Key, Shards};
 use simurgh_store::persistence::engine::{
     AlwaysResident, Loads, StorageEngine, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
 };
-use simurgh_store::scripting::intent::may_write;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::shard::pages::WantedPages;
 use simurgh_store::shard::placement::Placement;

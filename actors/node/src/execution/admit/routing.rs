@@ -16,11 +16,11 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, OtherDatab
 use simurgh_protocol::config::{ClusterConfig, ConfigKey};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, ShardSet};
+use simurgh_script_registry::intent::declares_writes;
 use simurgh_storage::Shards;
 use simurgh_storage::blocking::Waiter;
 use simurgh_storage::cold::Need;
 use simurgh_store::routes::Routes;
-use simurgh_store::scripting::intent::declares_writes;
 use simurgh_store::shard::placement::Placement;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -17,8 +17,8 @@ use crate::execution::execute::view::{self, may_take_view};
 use crate::execution::handler::HandlerCall;
 use simurgh_protocol::command::{Command, CommandTraits, Lookup};
 use simurgh_protocol::{Args, CommandError, ShardSet};
+use simurgh_script_registry::intent::{declares_writes, may_write};
 use simurgh_storage::Shards;
-use simurgh_store::scripting::intent::{declares_writes, may_write};
 use simurgh_store::shard::placement::Placement;
 
 /// How far a request has come within a hold.

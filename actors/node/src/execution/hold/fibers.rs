@@ -16,7 +16,7 @@ use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::queued_lock::Detached;
 use simurgh_kernel::{core, sim_hooks, time};
 use simurgh_protocol::{ShardSet, planted};
-use simurgh_store::scripting::running::LongScript;
+use simurgh_script_registry::running::LongScript;
 use simurgh_store::shard::hold::{ShardHold, ShardJob};
 use std::sync::Arc;
 use std::time::Duration;

@@ -6,8 +6,8 @@
 
 use super::turns::PluginTurns;
 use simurgh_kernel::{sim_hooks, time};
+use simurgh_script_registry::PLUGIN_SLICE;
 use simurgh_scripting::Watchdog;
-use simurgh_store::scripting::PLUGIN_SLICE;
 use std::cell::Cell;
 
 /// An instruction of Lua takes about as long as this many of WebAssembly.

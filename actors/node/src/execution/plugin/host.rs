@@ -13,10 +13,10 @@ use simurgh_protocol::command::{
 };
 use simurgh_protocol::resp::WordBuffer;
 use simurgh_protocol::{Args, CommandError, Reply};
+use simurgh_script_registry::write_script_log;
 use simurgh_scripting::{CallError, Host, LogLevel, PLUGIN_BYTES_MAX, PluginError, PluginHost, TypedKey};
 use simurgh_storage::values::plugin::{PluginValue, VALUE_BYTES_MAX};
 use simurgh_storage::{Author, CollectionKind, Shards, effort};
-use simurgh_store::scripting::write_script_log;
 use simurgh_store::shard::placement::place;
 use std::rc::Rc;
 

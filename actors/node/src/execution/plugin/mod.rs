@@ -15,10 +15,10 @@ use host::CommandHost;
 use simurgh_protocol::command::{Command, CommandFlags, PluginCommand};
 use simurgh_protocol::resp::WordBuffer;
 use simurgh_protocol::{Args, CommandError, Reply};
+use simurgh_script_registry::plugins::CorePlugins;
+use simurgh_script_registry::{Engines, with_engine};
 use simurgh_scripting::{Callable, Language, OUT_OF_FUEL, PLUGIN_BYTES_MAX, ScriptEngine, ScriptRun};
 use simurgh_storage::Shards;
-use simurgh_store::scripting::plugins::CorePlugins;
-use simurgh_store::scripting::{Engines, with_engine};
 use std::cell::Cell;
 
 /// Each use of a value compares its key, and fuel does not pay for the length.

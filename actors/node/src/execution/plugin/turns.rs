@@ -7,8 +7,8 @@ use crate::client::Client;
 use crate::execution::script::watchdog::ScriptWatchdog;
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
+use simurgh_script_registry::running::FunctionCall;
 use simurgh_scripting::Watchdog;
-use simurgh_store::scripting::running::FunctionCall;
 use std::cell::Cell;
 
 /// The processor time before the first turn ends.

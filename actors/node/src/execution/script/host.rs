@@ -13,9 +13,9 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Na
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, Reply, planted};
+use simurgh_script_registry::write_script_log;
 use simurgh_scripting::{CallError, Host, LogLevel, Watchdog};
 use simurgh_storage::{Author, Shards};
-use simurgh_store::scripting::write_script_log;
 use simurgh_store::shard::placement::place;
 use std::borrow::Cow;
 use std::rc::Rc;

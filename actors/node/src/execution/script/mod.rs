@@ -11,10 +11,10 @@ use crate::execution::script::host::ScriptHost;
 use crate::execution::script::reach::{awaits_indexes, may_roam};
 use crate::execution::script::watchdog::ScriptWatchdog;
 use simurgh_protocol::{CommandError, ShardSet, planted};
+use simurgh_script_registry::running::FunctionCall;
+use simurgh_script_registry::{Engines, with_engine};
 use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
 use simurgh_storage::Shards;
-use simurgh_store::scripting::running::FunctionCall;
-use simurgh_store::scripting::{Engines, with_engine};
 use std::rc::Rc;
 
 /// Runs `callable` with these keys and other arguments for `client`, and writes its reply.

@@ -5,11 +5,11 @@
 
 use super::worker::LoadWorker;
 use crate::persistence::Store;
-use crate::scripting::{Engines, with_engine};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, Reply};
+use simurgh_script_registry::{Engines, with_engine};
 use simurgh_scripting::{CallError, Callable, Host, LogLevel, Script, ScriptEngine, ScriptRun, Watchdog, sha1_hex};
 use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
 use std::collections::BTreeMap;

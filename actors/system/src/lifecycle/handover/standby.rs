@@ -7,12 +7,12 @@ use simurgh_cluster::replication::CommandSplitter;
 use simurgh_kernel::{blocking, core};
 use simurgh_log::StreamTail;
 use simurgh_protocol::number::parse_i64;
+use simurgh_script_registry::functions::Collision;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::replay::AofRecord;
 use simurgh_storage::rdb::read::RdbReader;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::loading::{Loader, PendingDefinitions};
-use simurgh_store::scripting::functions::Collision;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 

@@ -1,6 +1,9 @@
 //! The scripts that a node knows: cached texts, function libraries, long-running scripts, and the engines of each core.
 //!
-//! `execution/script` runs them for clients.
+//! This is the part of `actors/scripting` that needs the kernel's locks and clock. It knows no shard, store or client:
+//! `actors/node/src/execution/script` runs scripts for clients.
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod cache;
 pub mod engines;
@@ -15,10 +18,10 @@ pub mod wide;
 
 pub use engines::{Engines, PLUGIN_SLICE, with_engine};
 
-use crate::scripting::cache::Cache;
-use crate::scripting::engines::{EngineMemory, SharedEngine};
-use crate::scripting::functions::NodeLibraries;
-use crate::scripting::running::LongScripts;
+use crate::cache::Cache;
+use crate::engines::{EngineMemory, SharedEngine};
+use crate::functions::NodeLibraries;
+use crate::running::LongScripts;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sim_hooks;
 use simurgh_protocol::command::Command;

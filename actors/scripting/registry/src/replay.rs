@@ -1,12 +1,12 @@
 //! FUNCTION commands in an append-only file, and the options that they share with live requests.
 
-use crate::scripting::Scripting;
-use crate::scripting::functions::{Collision, Libraries, LibraryError, LoadRules, Policy};
+use crate::Scripting;
+use crate::functions::{Collision, Libraries, LibraryError, LoadRules, Policy};
 use simurgh_protocol::command::{Command, ConnectionCommand, check_arity};
 use simurgh_protocol::{Args, CommandError};
 
 /// Replays a logged change of the libraries. Returns `None` for other commands.
-pub(crate) fn replay_function(
+pub fn replay_function(
     scripting: &Scripting,
     command: Command,
     args: &Args<'_>,

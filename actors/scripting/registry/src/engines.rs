@@ -2,7 +2,7 @@
 //!
 //! Libraries that keep state between calls have one engine for the whole node instead, which goes to the core that calls.
 
-use super::Scripting;
+use crate::Scripting;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sim_hooks;
 use simurgh_protocol::CommandError;
@@ -42,7 +42,7 @@ struct Owned {
 
 /// The node's engine for [`Engines::SharedFunctions`], between two calls.
 #[derive(Debug, Default)]
-pub(super) struct SharedEngine(Lock<Option<Owned>>);
+pub(crate) struct SharedEngine(Lock<Option<Owned>>);
 
 thread_local! {
     /// This core's idle engines. There is one of each kind unless scripts have overlapped.
@@ -66,9 +66,9 @@ const IDLE_ROUNDS_MAX: u32 = 10;
 /// The bytes of all engines of a node.
 #[derive(Debug, Default)]
 pub struct EngineMemory {
-    pub(super) of_scripts: AtomicU64,
+    pub(crate) of_scripts: AtomicU64,
     /// Of functions and of plug-ins.
-    pub(super) of_functions: AtomicU64,
+    pub(crate) of_functions: AtomicU64,
     fixed: AtomicU64,
 }
 

@@ -1,7 +1,7 @@
 //! Finds the function of an FCALL. Only a thread's first call after a change of the libraries takes their lock.
 
-use super::Scripting;
-use super::shortcuts::{Handle, Handles, OwnerId, Shortcuts};
+use crate::Scripting;
+use crate::shortcuts::{Handle, Handles, OwnerId, Shortcuts};
 use simurgh_scripting::{Function, Library};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ impl FoundFunction {
 
 /// The handles that threads have been given since the libraries last changed.
 #[derive(Debug, Default)]
-pub(super) struct FunctionHandles {
+pub(crate) struct FunctionHandles {
     pub id: OwnerId,
     /// By the library's id and the function's index.
     given: BTreeMap<(u64, usize), Handles<FoundFunction>>,

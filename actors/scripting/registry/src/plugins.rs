@@ -2,7 +2,7 @@
 //!
 //! Requests read the copy of their core, so a plug-in's command takes no lock that other cores want.
 
-use super::Scripting;
+use crate::Scripting;
 use simurgh_protocol::command::{Command, CommandSpec, DeclarationError, PluginCommand, is_plugin_name};
 use simurgh_scripting::{Function, Library, WasmEngine};
 use std::cell::RefCell;

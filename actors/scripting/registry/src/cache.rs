@@ -3,8 +3,8 @@
 //!
 //! A call takes no lock. It notes its time in its own thread's handle, and an eviction gathers those times.
 
-use super::Scripting;
-use super::shortcuts::{Handle, Handles, OwnerId, Shortcuts, publish};
+use crate::Scripting;
+use crate::shortcuts::{Handle, Handles, OwnerId, Shortcuts, publish};
 use simurgh_kernel::lock::LockGuard;
 use simurgh_kernel::time;
 use simurgh_scripting::{Callable, DIGEST_LENGTH, Script, ScriptFlags, sha1_hex};

@@ -15,7 +15,7 @@ const SWEEP_MIN: usize = 64;
 
 /// Identifies an owner of handles within the process, in which several nodes may share a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct OwnerId(pub u64);
+pub(crate) struct OwnerId(pub u64);
 
 impl Default for OwnerId {
     /// A new id, which is never 0.
@@ -44,7 +44,7 @@ impl<T> Deref for Handle<T> {
 
 /// The handles that threads have been given. Dropping this revokes them.
 #[derive(Debug)]
-pub(super) struct Handles<T>(Vec<Arc<Handle<T>>>);
+pub(crate) struct Handles<T>(Vec<Arc<Handle<T>>>);
 
 impl<T> Default for Handles<T> {
     fn default() -> Self {
@@ -67,7 +67,7 @@ impl<T> Drop for Handles<T> {
 }
 
 /// One thread's handles, by their owner and a hash of their name.
-pub(super) struct Shortcuts<T> {
+pub(crate) struct Shortcuts<T> {
     handles: BTreeMap<(OwnerId, u64), Weak<Handle<T>>>,
     sweep_at: usize,
 }
@@ -99,7 +99,7 @@ impl<T> Shortcuts<T> {
 }
 
 /// Updates a number that every call reads. Writing it unchanged would take its cache line from the other cores.
-pub(super) fn publish(published: &AtomicU64, value: u64) {
+pub(crate) fn publish(published: &AtomicU64, value: u64) {
     if published.load(Relaxed) != value {
         published.store(value, Release);
     }

@@ -6,11 +6,11 @@
 //!
 //! A change of libraries holds every shard, so changes are logged in order.
 
-use super::function_lookup::FunctionHandles;
-use super::plugins::PluginTable;
-use super::shortcuts::publish;
-use super::{Engines, Scripting, with_engine};
-use crate::scripting::write_script_log;
+use crate::function_lookup::FunctionHandles;
+use crate::plugins::PluginTable;
+use crate::shortcuts::publish;
+use crate::write_script_log;
+use crate::{Engines, Scripting, with_engine};
 use simurgh_kernel::lock::LockGuard;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{DeclarationError, PluginCommand};
@@ -271,7 +271,7 @@ impl Scripting {
 
 /// The libraries in force, and the threads' handles to their functions.
 #[derive(Debug, Default)]
-pub(super) struct NodeLibraries {
+pub(crate) struct NodeLibraries {
     libraries: Libraries,
     handles: FunctionHandles,
 }
@@ -283,7 +283,7 @@ pub struct LockedLibraries<'a> {
 }
 
 impl LockedLibraries<'_> {
-    pub(super) fn handles(&mut self) -> &mut FunctionHandles {
+    pub(crate) fn handles(&mut self) -> &mut FunctionHandles {
         &mut self.locked.handles
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! A script with flags may write unless it has `no-writes`, even under EVAL_RO. Without flags, the command decides.
 
-use crate::scripting::Scripting;
-use crate::scripting::cache::digest_of;
+use crate::Scripting;
+use crate::cache::digest_of;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, ConnectionCommand};
 use simurgh_scripting::ScriptFlags;
