@@ -1,25 +1,23 @@
-//! FUNCTION: the node's libraries, and FCALL, which runs their functions as EVAL runs a script
+//! FUNCTION: manages the node's libraries
 //! (<https://redis.io/docs/latest/develop/programmability/functions-intro/>).
 //!
 //! A command that changes libraries holds every shard and is logged as it came, but for the version of a payload.
 
 use super::cluster::shared_libraries;
-use super::scripting::{key_count, show_monitors};
 use crate::options::at_most;
 use simurgh_node::client::Client;
-use simurgh_node::execution::admit::Admission;
-use simurgh_node::execution::script::run_script;
 use simurgh_node::replies::{bulk_array, number_field, text_field};
-use simurgh_protocol::command::ConnectionCommand;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::{Args, CommandError, Reply, planted};
 use simurgh_script_registry::engines::tidy_engines;
 use simurgh_script_registry::functions::{Libraries, LoadRules, LoadTimeLimit, register};
 use simurgh_script_registry::replay::{collision, policy};
 use simurgh_script_registry::running::{NotKilled, ScriptKind};
-use simurgh_scripting::{Callable, Function, Library};
+use simurgh_scripting::{Function, Library};
 use simurgh_storage::Shards;
 use simurgh_storage::rdb::functions;
+
+pub use simurgh_node::execution::script::commands::{fcall, fcall_ro};
 
 const HELP: [&str; 36] = [
     "LOAD [REPLACE] <FUNCTION CODE>",
@@ -64,28 +62,6 @@ const HELP: [&str; 36] = [
 pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     write_help("FUNCTION", &HELP, &mut client.reply);
     Ok(())
-}
-
-/// FCALL function numkeys \[key ...\] \[arg ...\].
-pub fn fcall(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    call(client, args, shards, false)
-}
-
-/// FCALL_RO function numkeys \[key ...\] \[arg ...\].
-pub fn fcall_ro(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    call(client, args, shards, true)
-}
-
-fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
-    show_monitors(client, args, if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall });
-    let found = client.node.scripting.function(args.at(1)).ok_or(CommandError::Text("ERR Function not found"))?;
-    let function = found.function();
-    let keys = key_count(args, CommandError::Text("ERR Bad number of keys provided"))?;
-    let rules = Admission::of(client).admit_script(function.flags, is_ro)?;
-    args.with_words(|request| {
-        let callable = Callable::Function { library: &found.library, name: &function.name, request };
-        run_script(client, shards, callable, request[3..].split_at(keys), rules)
-    })
 }
 
 /// Notes a change of the libraries, which is logged as `words`.

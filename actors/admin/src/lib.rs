@@ -34,7 +34,6 @@ pub mod persistence;
 pub mod pubsub;
 pub mod role;
 pub mod script;
-pub mod scripting;
 pub mod search;
 pub mod sentinel;
 pub mod series;
@@ -46,6 +45,8 @@ pub mod token;
 pub mod transaction;
 
 use simurgh_node::client::Client;
+// The rows of EVAL and its variants name their handlers `scripting::…`.
+use simurgh_node::execution::script::commands as scripting;
 use simurgh_protocol::command::Command;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;

@@ -1,7 +1,7 @@
 //! SCRIPT: manages cached and running scripts (<https://redis.io/docs/latest/commands/script-load/>).
 
-use super::scripting::{NO_SCRIPT, read};
 use simurgh_node::client::Client;
+use simurgh_node::execution::script::commands::{NO_SCRIPT, read};
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_script_registry::cache::digest_of;

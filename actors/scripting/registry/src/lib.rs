@@ -24,7 +24,6 @@ use crate::functions::NodeLibraries;
 use crate::running::LongScripts;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sim_hooks;
-use simurgh_protocol::command::Command;
 use simurgh_scripting::LogLevel;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -101,15 +100,6 @@ impl Scripting {
             library_count: libraries.all().len(),
             function_count: libraries.function_count(),
         }
-    }
-
-    /// Whether DEBUG allows a script to call this otherwise forbidden command. Commands that change the connection
-    /// (MULTI, SUBSCRIBE) or run scripts stay forbidden.
-    #[cold]
-    pub fn may_call(&self, command: Command) -> bool {
-        const ALLOWED: [&str; 6] = ["acl", "client", "config", "debug", "latency", "role"];
-        let container = command.spec().name.split('|').next().unwrap_or_default();
-        self.looks_at_server.load(Relaxed) && ALLOWED.contains(&container)
     }
 }
 

@@ -15,6 +15,7 @@ pub(super) mod role_rules;
 pub(super) mod route_wait;
 pub mod routing;
 pub(super) mod runs;
+pub(super) mod scripts;
 mod slot_import;
 pub(super) mod unwritten;
 pub(super) mod user_limits;
@@ -24,7 +25,7 @@ use crate::client::incoming::{Incoming, Prepared};
 use crate::client::output::Output;
 use crate::client::rules::WriteChecks;
 use crate::client::session::{ImportSession, Session};
-use crate::client::state::{MemoryHeadroom, ScriptRules, ScriptState};
+use crate::client::state::{MemoryHeadroom, ScriptState};
 use crate::client::transaction::Transaction;
 use crate::execution::admit::cases::SpecialCases;
 use crate::execution::admit::permission::check_permission;
@@ -32,8 +33,7 @@ use crate::execution::admit::redirect::{awaits_failover, check_redirect};
 use crate::execution::admit::refusal::Refusal;
 use crate::execution::admit::residence::Residence;
 use crate::execution::admit::role_rules::{
-    LOADING, check_freshness, check_from_primary, check_role, check_script_role, has_role_rules, is_unhindered_primary,
-    must_await_snapshot,
+    LOADING, check_freshness, check_from_primary, check_role, is_unhindered_primary, must_await_snapshot,
 };
 use crate::execution::admit::routing::Router;
 use crate::execution::admit::unwritten::check_read;
@@ -42,7 +42,6 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Or
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_script_registry::intent::may_write;
-use simurgh_scripting::ScriptFlags;
 use simurgh_storage::Effects;
 use simurgh_store::control::pause::{Paused, clock_ms};
 
@@ -53,9 +52,6 @@ const SAVE_FAILED: CommandError = CommandError::Text(
 );
 
 const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
-
-/// A script's records join the stream together, so they stay in memory until the script ends.
-const SCRIPT_CHANGES_MAX: usize = 512 << 20;
 
 type Verdict = Result<(), CommandError>;
 
@@ -164,25 +160,6 @@ impl<'a> Admission<'a> {
         )
     }
 
-    /// Whether a script with these flags may begin, and what its commands may do. `is_ro` is true for EVAL_RO and FCALL_RO.
-    pub fn admit_script(&self, flags: ScriptFlags, is_ro: bool) -> Result<ScriptRules, CommandError> {
-        if has_role_rules(self.session) {
-            check_script_role(self.session, flags)?;
-        }
-        let is_full = self.room == MemoryHeadroom::None || Residence(self.session).is_full();
-        let has_no_room = is_full && !(flags.are_given && flags.allow_oom);
-        if flags.are_given && !flags.no_writes {
-            refuse_if(is_ro, "ERR Can not execute a script with write flag using *_ro command.")?;
-            self.check_disk()?;
-            if !self.effects.is_halfway() {
-                Residence(self.session).check_write(has_no_room)?;
-            }
-            refuse_if(has_no_room, OUT_OF_MEMORY)?;
-        }
-        let has_one_slot = flags.are_given && !flags.allow_cross_slot_keys;
-        Ok(ScriptRules { reads_only: is_ro || (flags.are_given && flags.no_writes), has_no_room, has_one_slot })
-    }
-
     /// Whether memory, disk and role may refuse a write. A transaction or a script that has begun to write must be able to finish.
     fn checks_writes(&self) -> bool {
         match self.session.rules.write_checks {
@@ -208,22 +185,6 @@ impl<'a> Admission<'a> {
             WriteChecks::UntilFirstWrite => grows && self.script.rules.has_no_room && !self.script.has_written,
             WriteChecks::AsAWhole => false,
         }
-    }
-
-    fn check_script_call(&self, command: Command) -> Verdict {
-        let flags = command.spec().flags;
-        refuse_if(
-            flags.contains(CommandFlags::NOSCRIPT) && !self.session.node.scripting.may_call(command),
-            "ERR This Redis command is not allowed from script",
-        )?;
-        refuse_if(
-            self.script.rules.reads_only && command.has(CommandTraits::REPLICATED),
-            "ERR Write commands are not allowed from read-only scripts.",
-        )?;
-        refuse_if(
-            command.has(CommandTraits::REPLICATED) && self.effects.memory() > SCRIPT_CHANGES_MAX,
-            "ERR the script has changed too much: its changes must fit into 512 MiB",
-        )
     }
 
     /// Refuses a write while the append-only file or snapshots fail.

@@ -5,12 +5,11 @@ use crate::execution::admit::redirect::redirect;
 use simurgh_log::{CopyState, Promise};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, Senders};
-use simurgh_scripting::ScriptFlags;
 use simurgh_store::persistence::old_data::OldData;
 
 const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write against a read only replica.");
 const NO_REPLICAS: CommandError = CommandError::Text("NOREPLICAS Not enough good replicas to write.");
-const LINK_DOWN: CommandError =
+pub(super) const LINK_DOWN: CommandError =
     CommandError::Text("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
 const LAGGING: CommandError =
     CommandError::Text("MASTERDOWN This replica may be further behind than replica-max-lag-ms allows.");
@@ -109,7 +108,7 @@ pub(super) fn lags(session: &Session) -> bool {
 }
 
 /// Whether `replica-serve-stale-data no` refuses reads now.
-fn is_stale(session: &Session) -> bool {
+pub(super) fn is_stale(session: &Session) -> bool {
     !session.live.config.replication.serves_stale_data && session.node.store.replication.peers().is_link_down()
 }
 
@@ -127,15 +126,4 @@ fn check_stale(session: &Session, command: Command) -> Result<(), CommandError> 
     } else {
         LINK_DOWN
     })
-}
-
-/// The same rules for a script as a whole.
-pub(super) fn check_script_role(session: &Session, flags: ScriptFlags) -> Result<(), CommandError> {
-    if flags.no_cluster && session.live.config.cluster.is_some() {
-        return Err(CommandError::Text("ERR Can not run script on cluster, 'no-cluster' flag is set."));
-    }
-    if flags.are_given && !flags.no_writes {
-        check_role(session)?;
-    }
-    if is_stale(session) && !(flags.are_given && flags.allow_stale) { Err(LINK_DOWN) } else { Ok(()) }
 }

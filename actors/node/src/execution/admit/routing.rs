@@ -5,7 +5,6 @@
 
 use crate::client::incoming::Prepared;
 use crate::client::session::{Asking, Session};
-use crate::client::state::ScriptRules;
 use crate::execution::admit::residence::database_after;
 use crate::execution::admit::role_rules::{LOADING, is_unhindered_primary, lags, may_see_copy};
 use crate::execution::admit::route_wait::RouteWait;
@@ -26,7 +25,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Whether shard channels give the command its slot.
-fn is_channel(command: Command) -> bool {
+pub(super) fn is_channel(command: Command) -> bool {
     command.has(CommandTraits::ROUTED_WITHOUT_KEYS) && command.spec().flags.contains(CommandFlags::PUBSUB)
 }
 
@@ -88,7 +87,7 @@ pub fn reads_replica(session: &Session, routes: &Routes) -> bool {
 /// Judges the requests of one client on a node in cluster mode.
 pub(crate) struct Router<'a> {
     session: &'a Session,
-    config: &'a ClusterConfig,
+    pub(super) config: &'a ClusterConfig,
 }
 
 impl<'a> Router<'a> {
@@ -117,7 +116,7 @@ impl<'a> Router<'a> {
         !self.session.node.store.replication.is_replica()
     }
 
-    /// Whether a command may run, or be queued by MULTI. A script's keys are judged by [`Router::check_script_call`].
+    /// Whether a command may run, or be queued by MULTI. A script's keys are judged by `scripts.rs`.
     #[inline(never)]
     pub fn check(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         self.check_change_of_database(command, args)?;
@@ -247,7 +246,7 @@ impl<'a> Router<'a> {
         })
     }
 
-    fn is_plainly_served(&self, keys: &[&[u8]]) -> bool {
+    pub(super) fn is_plainly_served(&self, keys: &[&[u8]]) -> bool {
         let mut slots = keys.iter().map(|key| HashSlot::of_key(key));
         self.is_primary()
             && slots
@@ -256,7 +255,7 @@ impl<'a> Router<'a> {
     }
 
     /// `Err(None)` on a node that is part of no cluster.
-    fn route(
+    pub(super) fn route(
         &self,
         keys: &[&[u8]],
         access: SlotAccess,
@@ -371,77 +370,6 @@ impl<'a> Router<'a> {
         let number = parse_i64(word).filter(|number| i32::try_from(*number).is_ok());
         let is_allowed = number.is_none_or(|number| (0..i64::from(self.config.databases)).contains(&number));
         if is_allowed { Ok(()) } else { Err(CommandError::DatabaseOutOfRange) }
-    }
-
-    /// Refuses a script's command that leaves its slots.
-    #[inline(never)]
-    pub fn check_script_call(
-        &self,
-        command: Command,
-        args: &Args<'_>,
-        own: &mut ScriptSlots,
-    ) -> Result<(), CommandError> {
-        let mut keys = Vec::new();
-        add_keys(command, args, &mut keys);
-        let Some(slot) = keys.first().map(|key| HashSlot::of_key(key)) else { return Ok(()) };
-        if !self.is_plainly_served(&keys) {
-            let access = match command {
-                _ if is_channel(command) => SlotAccess::Channel,
-                _ if command.spec().flags.contains(CommandFlags::WRITE) => SlotAccess::Write,
-                Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => SlotAccess::Read,
-            };
-            // The declared keys of a moving slot were found here when the script began.
-            let is_declared = |key: &[u8]| own.moving_keys.iter().any(|declared| declared == key);
-            let verdict = self.route(&keys, access, keys.iter().all(|key| is_declared(key)), is_declared);
-            verdict.map_err(|error| script_error(command, error))?;
-        }
-        if own.has_one && !self.config.allows_cross_slot && *own.first.get_or_insert(slot) != slot {
-            return Err(CommandError::Text("ERR Script attempted to access keys that do not hash to the same slot"));
-        }
-        Ok(())
-    }
-}
-
-fn script_error(command: Command, error: Option<RoutingError<GroupId>>) -> CommandError {
-    let name = command.spec().name;
-    CommandError::Owned(match error.unwrap_or(RoutingError::Down) {
-        RoutingError::CrossSlot => {
-            format!("ERR Command '{name}' in script attempted to access keys that don't hash to the same slot")
-        }
-        RoutingError::TryAgain => {
-            format!(
-                "ERR Unable to execute multiple keys command '{name}' in script because undeclared keys were accessed during rehashing of the slot"
-            )
-        }
-        RoutingError::Down => "ERR Script attempted to access a key while the cluster is down".to_owned(),
-        RoutingError::DownForWrites => {
-            "ERR Script attempted to execute a write command while the cluster is down and readonly".to_owned()
-        }
-        RoutingError::Unassigned => "ERR Script attempted to access a slot not served".to_owned(),
-        RoutingError::Moved(..) | RoutingError::Ask(..) | RoutingError::InTransit => {
-            "ERR Script attempted to access a non local key in a cluster node".to_owned()
-        }
-    })
-}
-
-/// The slots that a running script may use.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ScriptSlots {
-    /// It may use only one: that of its declared keys, or else of the first key that it uses.
-    has_one: bool,
-    first: Option<HashSlot>,
-    /// Its declared keys in slots that may be moving.
-    moving_keys: Vec<Vec<u8>>,
-}
-
-impl ScriptSlots {
-    /// For a script with these rules and declared keys.
-    #[inline]
-    pub fn new(session: &Session, rules: ScriptRules, keys: &[&[u8]]) -> Self {
-        let Some(router) = Router::of(session) else { return Self::default() };
-        let moving_keys =
-            if router.is_plainly_served(keys) { Vec::new() } else { keys.iter().map(|key| key.to_vec()).collect() };
-        Self { has_one: rules.has_one_slot, first: keys.first().map(|key| HashSlot::of_key(key)), moving_keys }
     }
 }
 

@@ -6,7 +6,7 @@ use crate::client::Client;
 use crate::client::state::ScriptRules;
 use crate::execution::admit::Admission;
 use crate::execution::admit::permission::note_refusal;
-use crate::execution::admit::routing::{Router, ScriptSlots};
+use crate::execution::admit::scripts::ScriptSlots;
 use crate::execution::script::watchdog::ScriptWatchdog;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Naming, check_arity, lookup, with_name};
@@ -79,8 +79,7 @@ impl<'a> ScriptHost<'a> {
         let admission = Admission::of(self.client);
         let admitted = admission.admit(command, args).and_then(|()| {
             admission.check_container(command, self.shards)?;
-            Router::of(&self.client.session)
-                .map_or(Ok(()), |router| router.check_script_call(command, args, &mut self.slot))
+            self.slot.check(&self.client.session, command, args)
         });
         match admitted {
             Ok(()) => Ok(()),

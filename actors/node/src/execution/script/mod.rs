@@ -1,5 +1,8 @@
 //! Runs a script or function with its shards held. Its changes are logged between MULTI and EXEC.
+//!
+//! `admit/scripts.rs` says what a script may touch. The languages, the cache and the libraries are in `actors/scripting`.
 
+pub mod commands;
 mod host;
 mod reach;
 pub(super) mod watchdog;
@@ -21,7 +24,7 @@ use std::rc::Rc;
 ///
 /// # Errors
 /// If no engine can be created. A script's own error becomes its reply instead.
-pub fn run_script(
+fn run_script(
     client: &mut Client,
     shards: &mut dyn Shards,
     callable: Callable<'_>,

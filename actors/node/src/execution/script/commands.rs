@@ -1,9 +1,8 @@
-//! EVAL and its variants (<https://redis.io/docs/latest/commands/eval/>). A script is atomic, and its changes are
-//! logged between MULTI and EXEC.
+//! The commands that run a script: EVAL, FCALL and their variants (<https://redis.io/docs/latest/commands/eval/>).
 
-use simurgh_node::client::Client;
-use simurgh_node::execution::admit::Admission;
-use simurgh_node::execution::script::run_script;
+use crate::client::Client;
+use crate::execution::admit::Admission;
+use crate::execution::script::run_script;
 use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -13,7 +12,7 @@ use simurgh_scripting::{Callable, Script, ScriptEngine, ScriptFlags, sha1_hex};
 use simurgh_storage::Shards;
 use std::sync::Arc;
 
-pub(super) const NO_SCRIPT: CommandError = CommandError::Text("NOSCRIPT No matching script. Please use EVAL.");
+pub const NO_SCRIPT: CommandError = CommandError::Text("NOSCRIPT No matching script. Please use EVAL.");
 
 /// EVAL script numkeys \[key ...\] \[arg ...\].
 pub fn eval(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -35,8 +34,18 @@ pub fn evalsha_ro(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
     evaluate_kept(client, args, shards, true)
 }
 
+/// FCALL function numkeys \[key ...\] \[arg ...\].
+pub fn fcall(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    call(client, args, shards, false)
+}
+
+/// FCALL_RO function numkeys \[key ...\] \[arg ...\].
+pub fn fcall_ro(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    call(client, args, shards, true)
+}
+
 /// How many of the words are keys. EVAL and FCALL have different errors for a count that is no number.
-pub(super) fn key_count(args: &Args<'_>, no_number: CommandError) -> Result<usize, CommandError> {
+fn key_count(args: &Args<'_>, no_number: CommandError) -> Result<usize, CommandError> {
     let count = parse_i64(args.at(2)).ok_or(no_number)?;
     if count > i64::try_from(args.len() - 3).unwrap_or(i64::MAX) {
         return Err(CommandError::Text("ERR Number of keys can't be greater than number of args"));
@@ -76,15 +85,27 @@ fn evaluate_kept(
     run(client, args, shards, (found.callable(), found.script.flags, keys), is_ro)
 }
 
+fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
+    show_monitors(client, args, if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall });
+    let found = client.node.scripting.function(args.at(1)).ok_or(CommandError::Text("ERR Function not found"))?;
+    let function = found.function();
+    let keys = key_count(args, CommandError::Text("ERR Bad number of keys provided"))?;
+    let rules = Admission::of(client).admit_script(function.flags, is_ro)?;
+    args.with_words(|request| {
+        let callable = Callable::Function { library: &found.library, name: &function.name, request };
+        run_script(client, shards, callable, request[3..].split_at(keys), rules)
+    })
+}
+
 /// Monitors are shown a script or a function before the commands that it causes.
-pub(super) fn show_monitors(client: &mut Client, args: &Args<'_>, command: ConnectionCommand) {
+fn show_monitors(client: &mut Client, args: &Args<'_>, command: ConnectionCommand) {
     if client.node.observers.monitors.has_any() && !client.script.attempt.is_repeated() {
         client.show_to_monitors(Command::Connection(command), args);
     }
 }
 
 /// Parses a script that is not cached yet.
-pub(crate) fn read(client: &Client, digest: &str, source: &[u8]) -> Result<Arc<Script>, CommandError> {
+pub fn read(client: &Client, digest: &str, source: &[u8]) -> Result<Arc<Script>, CommandError> {
     let script = Script::new(source).map_err(|error| CommandError::Owned(error.to_string()))?;
     with_engine(&client.node.scripting, Engines::Scripts, |engine| {
         engine.compile(digest, &script).map_err(|fault| {
