@@ -77,6 +77,8 @@ pub(super) struct GroupActor {
     /// The version of the configuration that the controller has.
     generation: u64,
     timer: ChildTask,
+    /// The node was alone at its last tick, so the next one comes late if the node stays idle.
+    may_sleep: bool,
     election: Option<tracing::Span>,
 }
 
@@ -109,6 +111,7 @@ impl GroupActor {
         start_tasks(&node, &bus, listeners);
         Self {
             timer: ChildTask::default(),
+            may_sleep: false,
             election: None,
             lease: Lease::default(),
             group: node.group.clone(),
@@ -136,6 +139,10 @@ impl Actor for GroupActor {
     type Message = GroupMessage;
 
     async fn handle(&mut self, message: GroupMessage) {
+        if self.may_sleep && !matches!(message, GroupMessage::Tick) {
+            // What this message begins may need the next tick soon.
+            self.host.note_work();
+        }
         match message {
             GroupMessage::Tick => self.tick().await,
             GroupMessage::Happened(event) => _ = self.step(event).await,
@@ -190,7 +197,24 @@ impl GroupActor {
         let _ = self.step(GroupEvent::Ticked).await;
         self.dialers.close_unused();
         let pause = Duration::from_millis(self.controller.next_tick_ms());
-        self.timer = self.group.mailbox.send_after(pause, GroupMessage::Tick);
+        self.may_sleep = self.is_alone();
+        self.timer = if self.may_sleep {
+            // Nobody can replace this node, and the next step renews the lease.
+            self.pause.set_lease(None);
+            self.host.tick_unless_idle(pause)
+        } else {
+            self.group.mailbox.send_after(pause, GroupMessage::Tick)
+        };
+    }
+
+    /// Whether the node leads a cluster of one, and calls no other node. Its ticks then detect no failure and send no heartbeat.
+    fn is_alone(&self) -> bool {
+        self.controller.map().is_some_and(|map| map.nodes.len() == 1)
+            && self.dialers.is_empty()
+            && self.waiting.is_empty()
+            && self.held.is_empty()
+            && self.log.progress().led.is_some()
+            && !self.pause.has_fence(WriteFence::Unconfirmed)
     }
 
     async fn follow_configuration(&mut self) {

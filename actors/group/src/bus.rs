@@ -266,6 +266,10 @@ impl Dialers {
         channel
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.channels.is_empty()
+    }
+
     pub fn close_unused(&mut self) {
         let since_ms = monotonic_ms() - self.bus.timeout.max(PATIENCE_MIN).as_millis() as i64;
         self.channels.retain(|_, (channel, used_ms)| *used_ms >= since_ms && !channel.is_closed());

@@ -116,6 +116,14 @@ impl WriterHost for Host {
         self.0.shutdown.is_asked()
     }
 
+    fn is_idle(&self) -> bool {
+        self.0.idleness().is_idle()
+    }
+
+    fn until_work(&self) -> HostFuture<'_, ()> {
+        Box::pin(self.0.idleness().until_work())
+    }
+
     fn rewrite(&self) -> RewriteState {
         let status = self.0.snapshots.status();
         RewriteState { is_running: status.is_active(SnapshotJob::Rewrite), is_expected: status.expects_rewrite() }

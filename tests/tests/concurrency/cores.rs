@@ -168,18 +168,61 @@ fn a_list_of_processors_pins_the_cores_and_a_wrong_one_only_warns() {
     }
 }
 
+/// Waits until each of these threads has slept through a time in which a timer of ten rounds a second would have woken it.
+#[cfg(target_os = "linux")]
+fn wait_until_asleep(server: &simurgh_tests::server::Server, threads: &[&str]) {
+    for name in threads {
+        let wake_ups = || thread_status(server.process_id().unwrap(), name, "voluntary_ctxt_switches:");
+        assert!(!wake_ups().is_empty(), "no thread is named {name}");
+        wait_until(&format!("the thread {name} sleeps"), || {
+            let before = wake_ups();
+            std::thread::sleep(Duration::from_millis(200));
+            wake_ups() == before
+        });
+    }
+}
+
 #[test]
 #[cfg(target_os = "linux")]
 fn the_timer_of_an_idle_server_sleeps_and_still_expires_keys() {
     let server = start(&["--hz", "100", "--notify-keyspace-events", "Ex"]);
     let mut client = connect_resp3(&server);
-    let wake_ups = || thread_status(server.process_id().unwrap(), "listen-", "voluntary_ctxt_switches:");
     ask_ok(&mut client, "SET k v PX 5000");
     ask_ok(&mut client, "SUBSCRIBE __keyevent@0__:expired");
-    wait_until("the timer sleeps", || {
-        let before = wake_ups();
-        std::thread::sleep(Duration::from_millis(200));
-        wake_ups() == before
-    });
+    wait_until_asleep(&server, &["listen-"]);
     assert_has(&read(&mut client), "expired");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn an_idle_server_with_an_engine_sleeps_and_still_expires_cold_keys() {
+    let server = start(&["--hz", "100", "--storage-engine", "fjall", "--engine-drop-keys", "yes"]);
+    let mut client = connect_resp3(&server);
+    ask_ok(&mut client, "CONFIG SET notify-keyspace-events Ex");
+    ask_ok(&mut client, "SUBSCRIBE __keyevent@0__:expired");
+    let mut writer = connect(&server);
+    ask_ok(&mut writer, "SET k v PX 5000");
+    // Before this request runs, all keys leave the memory.
+    ask_ok(&mut writer, "EXISTS other");
+    wait_until_asleep(&server, &["listen-", "snapshot-", "engine-0", "engine-1"]);
+    assert_has(&read(&mut client), "expired");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_lone_cluster_node_sleeps_and_still_takes_writes_and_new_nodes() {
+    use crate::group::nodes::{GroupNode, wait_until_whole};
+    let [a, b] = ["a", "b"].map(|name| GroupNode::start(name, "--cluster-enabled yes --hz 100"));
+    assert_eq!(a.ask("CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
+    for node in [&a, &b] {
+        wait_until_asleep(&node.server, &["group-0", "log-0"]);
+    }
+    assert_eq!(a.ask("SET k 1"), "OK");
+    assert_eq!(b.ask(&format!("CLUSTER MEET 127.0.0.1 {} {}", a.server.address.port(), a.group_port)), "OK");
+    assert_eq!(b.ask(&format!("CLUSTER REPLICATE {}", a.ask("CLUSTER MYID"))), "OK");
+    wait_until_whole(&[&a, &b]);
+    // Only the heartbeats go on in an idle group.
+    for node in [&a, &b] {
+        wait_until_asleep(&node.server, &["listen-", "log-0"]);
+    }
 }

@@ -286,6 +286,11 @@ impl AofWriter {
         Duration::from_nanos(SYNC_NS.saturating_sub(waited_ns)).max(TICK)
     }
 
+    /// Whether all that was appended is written, synced and sealed.
+    pub fn is_settled(&self) -> bool {
+        self.log.queued_bytes() == 0 && self.synced == self.sealer.position() && self.vouched == self.synced
+    }
+
     /// Whether nothing is queued and nothing was written for a `TICK`.
     pub fn is_idle(&self) -> bool {
         let idle_ns = time::monotonic_ns() - self.last_group_ns;

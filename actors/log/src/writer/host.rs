@@ -29,6 +29,12 @@ pub trait WriterHost: Send + std::marker::Sync {
     /// Whether a stop was requested.
     fn is_stopping(&self) -> bool;
 
+    /// Whether the node has had no work for a while.
+    fn is_idle(&self) -> bool;
+
+    /// Waits until the node is no longer idle.
+    fn until_work(&self) -> HostFuture<'_, ()>;
+
     fn rewrite(&self) -> RewriteState;
 
     /// What [`crate::ClosedAof::base_bytes`] says.

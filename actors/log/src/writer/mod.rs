@@ -30,6 +30,8 @@ use std::time::Duration;
 
 /// How soon the writer wakes up by itself, while a seal or a mark may become due.
 const TICK: Duration = Duration::from_millis(50);
+/// The same while the node is idle.
+const IDLE_TICK: Duration = Duration::from_secs(1);
 /// The timer is set anew only if it would be this much too late.
 const SLACK_NS: u64 = 1_000_000;
 /// How long records gather with `appendfsync deferred`.
@@ -65,6 +67,19 @@ impl TickTimer {
         if self.0.as_ref().is_none_or(|(_, set_ns)| due_ns + SLACK_NS < *set_ns) {
             self.0 = Some((log.writer.send_after(pause, LogMessage::Tick), due_ns));
         }
+    }
+
+    /// Sets a timer that the node's next work ends early, unless one is set already.
+    fn end_with_idleness(&mut self, host: &Arc<dyn WriterHost>, log: &Log) {
+        self.0.get_or_insert_with(|| {
+            let host = host.clone();
+            let writer = log.writer.clone();
+            let task = ChildTask::spawn(async move {
+                let _ = time::timeout(IDLE_TICK, host.until_work()).await;
+                writer.send_once(LogMessage::Tick);
+            });
+            (task, time::monotonic_ns() + IDLE_TICK.as_nanos() as u64)
+        });
     }
 }
 
@@ -133,7 +148,12 @@ impl Actor for WriterActor {
             writing.look_at_room().await;
         }
         let has_written = writing.write_group(false).await;
-        self.timer.end_within(writing.next_tick(), log);
+        let pause = writing.next_tick();
+        if pause == TICK && writing.is_settled() && self.host.is_idle() {
+            self.timer.end_with_idleness(&self.host, log);
+        } else {
+            self.timer.end_within(pause, log);
+        }
         // Going on at once would take the cores' groups from them in small pieces.
         let is_paced = log.status().is_paced() && !self.host.is_replica();
         let leaves_to_cores = (log.status().mode != FsyncMode::Always || is_paced) && log.disk_speed.is_quick();

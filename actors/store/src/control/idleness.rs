@@ -39,10 +39,20 @@ impl Idleness {
         self.quiet_rounds.update(Relaxed, Relaxed, |rounds| IDLE_ROUNDS.min(rounds + 1));
     }
 
+    /// Whether the timers sleep.
+    pub fn is_idle(&self) -> bool {
+        self.quiet_rounds.load(Relaxed) == IDLE_ROUNDS
+    }
+
+    /// Waits until the timers are awake.
+    pub async fn until_work(&self) {
+        self.news.until(Topic::State, || !self.is_idle()).await;
+    }
+
     /// Waits for `period`, or for a second if the node stays idle and its state does not change.
     pub async fn pause(&self, period: Duration) {
         let news = self.news.next(Topic::State);
-        if self.quiet_rounds.load(Relaxed) == IDLE_ROUNDS && period < SLEEP {
+        if self.is_idle() && period < SLEEP {
             sometimes!(TimersSlept);
             if time::timeout(SLEEP, news).await.is_err() {
                 return;

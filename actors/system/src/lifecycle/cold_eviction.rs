@@ -32,6 +32,7 @@ pub(super) async fn keep_size(node: &Arc<Node>, engine: &StorageEngine) -> Resul
         engine.trust_eviction();
         return Ok(());
     }
+    node.store.idleness().note_work();
     engine.begin_eviction();
     let policy = live.config.max_memory_policy;
     let mut round = EvictionRound { node, engine, live: &live, policy, left_bytes: 0, keys: 0 };

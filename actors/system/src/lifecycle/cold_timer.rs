@@ -8,6 +8,7 @@ use super::cold_removal::fetch_for_removal;
 use simurgh_kernel::{blocking, time};
 use simurgh_node::Node;
 use simurgh_storage::cold::{DueKeys, LoadError};
+use simurgh_store::control::idleness::HORIZON_MS;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::{LeftoverSweeper, StorageEngine, StoredQuotas};
 use simurgh_store::shard::{ShardMessage, expiry};
@@ -23,7 +24,7 @@ pub(super) async fn run(node: Arc<Node>) {
     let Some(engine) = &node.store.engine else { return };
     let (mut quotas, mut sweeper) = (StoredQuotas::new(engine), LeftoverSweeper::default());
     loop {
-        time::sleep(TICK).await;
+        node.store.idleness().pause(TICK).await;
         // DEBUG changes limits too, without CONFIG SET.
         engine.follow(&node.configuration.current().config);
         if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
@@ -41,8 +42,16 @@ pub(super) async fn run(node: Arc<Node>) {
                 tracing::warn!("Cold keys cannot be expired or evicted for now: {error}");
                 time::sleep(REST).await;
             }
+            if quotas.is_counting() || sweeper.is_sweeping() || expires_soon(&node, engine) {
+                node.store.idleness().note_work();
+            }
         }
     }
+}
+
+fn expires_soon(node: &Node, engine: &StorageEngine) -> bool {
+    let horizon_ms = time::wall_ms() + HORIZON_MS;
+    may_expire(node, engine) && engine.tier.used_spaces().iter().any(|space| space.may_be_due_by(horizon_ms))
 }
 
 fn may_expire(node: &Node, engine: &StorageEngine) -> bool {

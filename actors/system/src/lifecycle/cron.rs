@@ -94,7 +94,8 @@ fn has_work_without_requests(node: &Node) -> bool {
     store.loading.is_loading()
         || store.pause.is_active()
         || ((store.log.has_backlog() || store.replication.is_replica()) && !store.log.status().is_in_group)
-        || store.engine.is_some()
+        || store.is_engine_behind()
+        || store.snapshots.status().checkpoint.is_some()
         || (!live.prefixes.is_empty() && !live.are_prefixes_counted.load(Relaxed))
         || (1..store.memory.used() as u64).contains(&live.config.max_memory_bytes)
 }

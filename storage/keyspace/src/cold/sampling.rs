@@ -112,6 +112,12 @@ impl Drop for DueKeys {
 }
 
 impl Space {
+    /// Whether a cold key or field of this space may be due at `at_ms`.
+    #[must_use]
+    pub fn may_be_due_by(&self, at_ms: i64) -> bool {
+        self.due_from.load(Relaxed) <= at_ms
+    }
+
     /// Keys from a random hash on, with about `bytes_max` of heads. This may block.
     ///
     /// The lowest hashes follow the highest. Otherwise the highest would be in more samples, with fewer rivals, and

@@ -18,6 +18,11 @@ pub struct LeftoverSweeper {
 }
 
 impl LeftoverSweeper {
+    /// Whether the next round has work.
+    pub fn is_sweeping(&self) -> bool {
+        !self.sweeps.is_empty()
+    }
+
     /// One round of the timer.
     pub async fn advance(&mut self, store: &Store, engine: &StorageEngine) {
         if self.sweeps.is_empty() && engine.tier.has_leftovers_due.swap(false, Relaxed) {

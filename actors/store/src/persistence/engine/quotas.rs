@@ -28,6 +28,11 @@ impl StoredQuotas {
         Self { scan: None, checkpoint_at_ns: 0 }
     }
 
+    /// Whether the next round goes on with a count.
+    pub fn is_counting(&self) -> bool {
+        self.scan.is_some()
+    }
+
     /// One round of the timer.
     pub async fn advance(&mut self, store: &Store, engine: &StorageEngine) -> Result<(), Error> {
         let live = store.configuration.current();

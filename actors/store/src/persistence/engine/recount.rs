@@ -75,6 +75,6 @@ pub(super) async fn recount_regularly(store: Arc<Store>) {
     while !store.shutdown.is_asked() {
         let pause = if engine.has_unread_keys() { BUSY_PAUSE } else { IDLE_PAUSE };
         recount(&store, engine).await;
-        time::sleep(pause).await;
+        store.idleness().pause(pause).await;
     }
 }

@@ -19,7 +19,7 @@ use simurgh_kernel::{blocking, time};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the schedule is checked.
+/// How often the schedule is checked, unless the node is idle.
 const TICK: Duration = Duration::from_millis(100);
 /// How often the size of the engine's files is measured, and how long a failed sweep rests.
 const SLOW_TICK_NS: u64 = 1_000_000_000;
@@ -59,7 +59,7 @@ impl Actor for Checkpointer {
     async fn handle(&mut self, message: CheckpointMessage) {
         let store = self.store.clone();
         let Some(engine) = &store.engine else { return };
-        self.timer = engine.checkpointer.send_after(TICK, CheckpointMessage::BeginDue);
+        self.timer = ChildTask::spawn(tick_later(store.clone()));
         match message {
             CheckpointMessage::Store(begun) => {
                 let _trimming = ChildTask::spawn(keep_trimming(store.clone()));
@@ -91,6 +91,13 @@ impl Actor for Checkpointer {
             self.space.measure(&store, engine).await;
         }
         store.news.announce(Topic::Engine);
+    }
+}
+
+async fn tick_later(store: Arc<Store>) {
+    store.idleness().pause(TICK).await;
+    if let Some(engine) = &store.engine {
+        engine.checkpointer.send_once(CheckpointMessage::BeginDue);
     }
 }
 
