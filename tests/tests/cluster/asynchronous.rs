@@ -1,7 +1,7 @@
 //! A group of three in an asynchronous cluster goes on with any one of its nodes.
 
 use crate::group::nodes::{GroupNode, wait_until_whole};
-use simurgh_tests::kit::{ask, assert_has, connect, connect_raw, http_get, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect, connect_raw, http_get, send, text, wait_for_reply, wait_until};
 use simurgh_tests::server::free_address;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -14,8 +14,11 @@ fn cluster(node_timeout_ms: u64) -> [GroupNode; 5] {
 
 /// The same with further options for the primary.
 fn cluster_with(node_timeout_ms: u64, of_primary: &str) -> [GroupNode; 5] {
-    let options =
-        format!("--cluster-enabled yes --cluster-node-timeout {node_timeout_ms} --repl-diskless-sync-delay 0");
+    cluster_with_timeouts(&format!("--cluster-node-timeout {node_timeout_ms}"), of_primary)
+}
+
+fn cluster_with_timeouts(timeouts: &str, of_primary: &str) -> [GroupNode; 5] {
+    let options = format!("--cluster-enabled yes {timeouts} --repl-diskless-sync-delay 0");
     let start = |name| match name {
         "a" => GroupNode::start_on_failing_disk(name, &format!("{options} {of_primary}")),
         _ => GroupNode::start(name, &options),
@@ -49,12 +52,32 @@ fn stall(node: &GroupNode, requests: &str) -> TcpStream {
     sleeper
 }
 
+/// A write that goes on until someone subscribes to `wake`. Nothing else can end it.
+const LONG_WRITE: &str = "redis.call('INCR', KEYS[1]) while redis.call('PUBSUB', 'NUMSUB', 'wake')[2] == 0 do end";
+
 fn force_against_a_primary_that_wakes_with_more_writes(times: usize) {
-    let [a, b, _c, _d, _e] = cluster_with(30_000, "--enable-debug-command yes");
-    let _sleeper = stall(&a, "MULTI\r\nINCR k\r\nDEBUG SLEEP 10\r\nEXEC\r\n");
+    // An election does not wait for a primary that seems silent, as it may for a second on a busy machine.
+    let timeouts = "--cluster-node-timeout 600000 --group-timeout-ms 4000";
+    // Without a threshold the script never counts as slow, which would start a failover by itself.
+    let [a, b, _c, _d, _e] = cluster_with_timeouts(timeouts, "--busy-reply-threshold 0");
+    let elections = || a.server.log().matches("The group elects a primary").count();
+    let earlier_elections = elections();
+    let mut writer = connect(&a.server);
+    send(&mut writer, ["EVAL", LONG_WRITE, "1", "k"]);
+    wait_for_reply(&mut connect(&a.server), "SCRIPT KILL", "UNKILLABLE");
     for _ in 0..times {
         assert_eq!(b.ask("CLUSTER FAILOVER FORCE"), "OK");
     }
+    wait_until("the primary to know of the election", || elections() > earlier_elections);
+    // A deposed primary closes its clients, so one subscriber may not be enough.
+    let mut subscribers = Vec::new();
+    wait_until("the primary to wake", || {
+        let mut subscriber = connect_raw(a.server.address);
+        let _ = subscriber.write_all(b"SUBSCRIBE wake\r\n");
+        let _ = subscriber.read(&mut [0; 64]);
+        subscribers.push(subscriber);
+        connect(&a.server).ask(&["SCRIPT", "KILL"]).is_ok_and(|reply| text(&reply).starts_with("NOTBUSY"))
+    });
     wait_until("the node that has asked to serve", || ask(&mut connect(&b.server), "SET {k}other 1") == "OK");
     assert_eq!(b.ask("GET k"), "2");
 }

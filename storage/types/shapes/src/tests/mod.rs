@@ -104,6 +104,17 @@ fn large_polygons_are_taken_up_to_the_limits() {
     assert!(matches!(parse(zigzag), Err(Error::TooLarge(..))));
 }
 
+/// A surface, and the corners of a polygon that it accepts. The test fails if a surface refuses nearly all of them.
+fn valid_polygon() -> impl Strategy<Value = (Surface, Vec<(f64, f64)>)> {
+    prop::sample::select(vec![Surface::Flat, Surface::Spherical]).prop_flat_map(|surface| {
+        let corner = (-12..12, -5..=5).prop_map(|(x, y)| (f64::from(x) * 15.0, f64::from(y) * 15.0));
+        let corners = prop::collection::vec(corner, 3..6).prop_filter("the polygon is refused", move |corners| {
+            Shape::parse(polygon(corners.iter().copied()).as_bytes(), surface).is_ok()
+        });
+        (Just(surface), corners)
+    })
+}
+
 proptest! {
     #[test]
     fn no_text_panics(text in "(POINT|POLYGON)(\\(|\\)|,| |-|1|0|90|180|e|e149|\\.|é){0,40}") {
@@ -113,17 +124,12 @@ proptest! {
     }
 
     #[test]
-    fn a_polygon_holds_itself_and_touches_its_corners(
-        corners in prop::collection::vec((-12..12, -5..=5), 3..6),
-        surface in prop::sample::select(vec![Surface::Flat, Surface::Spherical]),
-    ) {
-        let points = corners.iter().map(|&(x, y)| (f64::from(x) * 15.0, f64::from(y) * 15.0));
-        if let Ok(shape) = Shape::parse(polygon(points.clone()).as_bytes(), surface) {
-            prop_assert_eq!(relations(&shape, &shape), "within contains intersects");
-            for (x, y) in points {
-                let corner = Shape::parse(format!("POINT({x} {y})").as_bytes(), surface).unwrap();
-                prop_assert_eq!(relations(&corner, &shape), "intersects");
-            }
+    fn a_polygon_holds_itself_and_touches_its_corners((surface, corners) in valid_polygon()) {
+        let shape = Shape::parse(polygon(corners.iter().copied()).as_bytes(), surface).unwrap();
+        prop_assert_eq!(relations(&shape, &shape), "within contains intersects");
+        for (x, y) in corners {
+            let corner = Shape::parse(format!("POINT({x} {y})").as_bytes(), surface).unwrap();
+            prop_assert_eq!(relations(&corner, &shape), "intersects");
         }
     }
 }
