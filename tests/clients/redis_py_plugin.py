@@ -49,5 +49,6 @@ def pytest_collection_modifyitems(items):
 @pytest.fixture(autouse=True)
 def default_protocol(request, monkeypatch):
     """These tests want a client that was given no protocol, and --protocol would give it one."""
-    if request.node.name.endswith("[default-resp3]"):
+    names = "test_vadd_vrem_vsetattr_reply_types", "test_profile_field_encodings"
+    if request.node.name.endswith("[default-resp3]") or request.node.name.startswith(names):
         monkeypatch.setattr(request.config.option, "protocol", None)

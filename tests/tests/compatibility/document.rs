@@ -202,7 +202,7 @@ fn share([passed, failed, left, _]: [u32; 4]) -> String {
 const CLIENTS: &str = "\
 ## Clients and tools
 
-These run unchanged in the tests (`tests/clients`): redis-py 8.1 with its own suite, valkey-py, coredis, valkey-glide, Django's
+These run unchanged in the tests (`tests/clients`): redis-py 8.2 with its own suite, valkey-py, coredis, valkey-glide, Django's
 cache, node-redis 6 and redis-rs with client-side caching, fred, ioredis 6, connect-redis, ruby-redis, redis-cli with `--bigkeys`, `--memkeys`, `--hotkeys`,
 `--stat`, `--latency`, `--scan` and `--pipe`, redis-benchmark, and prometheus-redis-exporter, which gets every metric that it
 gets from Valkey. What Jedis, Lettuce, StackExchange.Redis and go-redis send
@@ -230,7 +230,7 @@ fn document() -> String {
     exclusions(&mut out, "Redis 8.2", &read("tcl/excluded-redis-8.2.txt"));
     exclusions(&mut out, "Valkey", &read("tcl/excluded-valkey.txt"));
     out.push_str("## Tests of redis-py that are left out\n\n`tests/clients/redis_py_suite` runs the others in RESP2, RESP3 and asyncio.\n\n");
-    exclusions(&mut out, "redis-py 8.1.0", &read("clients/redis_py_excluded.txt"));
+    exclusions(&mut out, "redis-py 8.2.1", &read("clients/redis_py_excluded.txt"));
     format!("{}\n", out.trim_end())
 }
 
