@@ -2,10 +2,10 @@
 
 from collections.abc import Callable
 
-from clusters import REDIS
-from hosts import KEYS, HostedCluster, Node
+from hosts import KEYS, HostedCluster
 from mishaps import copy_folders_apart, open_slot
-from pykit import wait_for
+from pykit import REDIS, Node, wait_for
+from pykit.cluster import replicate
 
 Steps = Callable[[HostedCluster], None]
 ADVICE: dict[str, Steps] = {}
@@ -18,7 +18,8 @@ def advice(run: Steps) -> Steps:
 
 
 def await_advice(node: Node, text: str) -> None:
-    wait_for(lambda: text in node.ask("GROUP STATUS"), f"{text!r} at {node}", seconds=30, pause=0.1, passing=(OSError,))
+    what = f"{text!r} at {node}"
+    wait_for(lambda: text in node.query("GROUP STATUS"), what, seconds=30, pause=0.1, passing=(OSError,))
 
 
 def expect(outcome: tuple[int, str], status: int, text: str) -> None:
@@ -37,7 +38,7 @@ def recover(cluster: HostedCluster, planned: str) -> None:
 
 def forget(cluster: HostedCluster, former_id: str) -> None:
     def is_done() -> bool:
-        return any(node.ask("CLUSTER FORGET", former_id) == "OK" for node in cluster.running())
+        return any(node.query("CLUSTER FORGET", former_id) == "OK" for node in cluster.running())
 
     wait_for(is_done, "CLUSTER FORGET", pause=0.2)
 
@@ -50,7 +51,7 @@ def a_removed_replica_is_reset_and_meets(cluster: HostedCluster) -> None:
     nodes[3].order("CLUSTER RESET")
     nodes[3].meet(nodes[0])
     await_advice(nodes[0], "See CLUSTER REPLICATE")
-    cluster.replicate(nodes[3], nodes[0])
+    replicate(nodes[3], nodes[0])
 
 
 @advice
@@ -80,7 +81,7 @@ def a_dead_replica_is_replaced(cluster: HostedCluster) -> None:
     forget(cluster, former)
     nodes[3].start()
     nodes[3].meet(nodes[0])
-    cluster.replicate(nodes[3], nodes[0])
+    replicate(nodes[3], nodes[0])
 
 
 @advice
@@ -101,7 +102,7 @@ def the_replicas_go_on_without_a_majority_and_the_primaries_return(cluster: Host
 @advice
 def all_nodes_have_new_addresses(cluster: HostedCluster) -> None:
     nodes = cluster.create()
-    cluster.restart_all(lambda: [node.move() for node in nodes])
+    cluster.restart_all(lambda: [cluster.move(node) for node in nodes])
     await_advice(nodes[0], RECOVER)
     recover(cluster, "meet at these addresses")
 
@@ -123,11 +124,11 @@ def a_lost_group_takes_over_and_is_refilled_from_a_backup(cluster: HostedCluster
     nodes[2].kill()
     (nodes[2].folder / "appendonlydir").rename(cluster.folder / "lost")
     nodes[2].start()
-    wait_for(lambda: "elects a primary" in nodes[2].log(), "the election that cannot end")
+    wait_for(lambda: "elects a primary" in nodes[2].output(), "the election that cannot end")
     await_advice(nodes[2], "CLUSTER FAILOVER TAKEOVER")
-    assert "would split it" in nodes[2].ask("GROUP RECOVER")
+    assert "would split it" in nodes[2].query("GROUP RECOVER")
     nodes[2].order("CLUSTER FAILOVER TAKEOVER")
-    wait_for(lambda: nodes[2].ask("SET", KEYS[-1], "value") == "OK", "a write")
+    wait_for(lambda: nodes[2].query("SET", KEYS[-1], "value") == "OK", "a write")
     expect(cluster.tool("restore", backup, nodes[0]), 1, "See --slots and --group")
     expect(cluster.tool("restore", backup, nodes[0], "--group", nodes[2]), 0, "Restored 19 keys")
     expect(cluster.tool("restore", backup, nodes[0], "--slots", "0-4000,15495"), 0, "had 40 keys of the backup already")
@@ -155,7 +156,7 @@ def a_damaged_state_file_is_deleted(cluster: HostedCluster) -> None:
     last.kill()
     (last.folder / "cluster/state").write_text("damaged")
     last.launch()
-    wait_for(lambda: not last.is_running() and RECOVER in last.log(), "the refusal")
+    wait_for(lambda: not last.is_running() and RECOVER in last.output(), "the refusal")
     (last.folder / "cluster/state").unlink()
     last.start()
     forget(cluster, former)
@@ -169,8 +170,8 @@ def the_nodes_of_redis_have_new_addresses(cluster: HostedCluster) -> None:
     nodes = cluster.create(3, 0)
     for node in nodes:
         node.stop()
-        node.server = cluster.server = "ours"
-        node.move()
+        cluster.move(node)
+    cluster.change_server("ours")
     cluster.restart_all()
     await_advice(nodes[0], "send CLUSTER MEET for each")
     for node in nodes[1:]:
@@ -180,7 +181,7 @@ def the_nodes_of_redis_have_new_addresses(cluster: HostedCluster) -> None:
 @advice
 def a_drain_that_does_not_fit_gets_more_memory_and_takes_the_library_along(cluster: HostedCluster) -> None:
     nodes = cluster.create(3, 0, "--maxmemory", "24mb", "--maxmemory-policy", "volatile-lru")
-    nodes[2].ask("FUNCTION LOAD", "#!lua name=app\nredis.register_function('one', function() return 1 end)")
+    nodes[2].query("FUNCTION LOAD", "#!lua name=app\nredis.register_function('one', function() return 1 end)")
     for number in range(14):
         for node, tag in zip(nodes, "bca", strict=True):
             node.order(f"SET {{{tag}}}large{number}", "x" * 1_000_000, "EX", 9000)
@@ -212,12 +213,12 @@ def one_node_of_a_lost_group_returns_with_its_keys(cluster: HostedCluster) -> No
 @advice
 def a_recovery_waits_for_a_node_that_loads(cluster: HostedCluster) -> None:
     loader, second, _ = cluster.create(3, 0)
-    loader.ask("BGREWRITEAOF")
-    wait_for(lambda: "aof_rewrite_in_progress:0" in loader.ask("INFO persistence"), "the rewrite")
+    loader.query("BGREWRITEAOF")
+    wait_for(lambda: "aof_rewrite_in_progress:0" in loader.query("INFO persistence"), "the rewrite")
     loader.stop()
     loader.options += ["--key-load-delay", "200000"]
     loader.launch()
-    wait_for(lambda: loader.ask("PING").startswith("LOADING"), "the loading", passing=(OSError,))
+    wait_for(lambda: loader.query("PING").startswith("LOADING"), "the loading", passing=(OSError,))
     expect(cluster.tool("recover", second, "--accept-loss"), 1, "LOADING")
 
 
@@ -225,7 +226,7 @@ def a_recovery_waits_for_a_node_that_loads(cluster: HostedCluster) -> None:
 def strays_that_do_not_fit_stay_until_their_owner_has_more_memory(cluster: HostedCluster) -> None:
     holder, owner, _ = cluster.create(3, 0)
     # Small keys in another slot make the tool underestimate the strays.
-    holder.ask("EVAL", "for i = 1, 5000 do redis.call('SET', KEYS[1] .. i, 1) end", 1, "{f}")
+    holder.query("EVAL", "for i = 1, 5000 do redis.call('SET', KEYS[1] .. i, 1) end", 1, "{f}")
     for number in range(24):
         holder.order(f"SET {{b}}large{number}", "x" * 1_000_000, "EX", 9000)
     owner.order("CONFIG SET maxmemory 16mb maxmemory-policy volatile-lru")
@@ -233,4 +234,4 @@ def strays_that_do_not_fit_stay_until_their_owner_has_more_memory(cluster: Hoste
     expect(cluster.tool("recover", owner, "--accept-loss"), 1, "Raise that maxmemory")
     owner.order("CONFIG SET maxmemory 100mb")
     recover(cluster, "keys")
-    assert owner.ask("CLUSTER COUNTKEYSINSLOT 3300") == "44"
+    assert owner.query("CLUSTER COUNTKEYSINSLOT 3300") == "44"

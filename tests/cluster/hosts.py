@@ -1,20 +1,15 @@
 """A cluster of ours or of Redis with each node on a host of its own. It runs within `run_isolated`."""
 
-import shutil
-import signal
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "group"))
-from clusters import REDIS
-from groups import HostConnection
-from network import CUT, Network
-from pykit import ENVIRONMENT, ORACLES, OURS, ErrorReply, encode, program, wait_for
-from pykit.server import panic_in
+from pykit import ENVIRONMENT, ORACLES, OURS, REDIS, Connection, Deployment, ErrorReply, Node, program, wait_for
+from pykit.cluster import SLOTS, form
+from pykit.network import CUT, Network
+from pykit.node import panic_in
 
 PORT = 6379
 NODE_TIMEOUT_SECONDS = 2
@@ -24,105 +19,7 @@ KEYS = [f"{{{tag}}}{number}" for tag in TAGS for number in range(20)]
 _OPTIONS = f"--cluster-enabled yes --protected-mode no --cluster-node-timeout {NODE_TIMEOUT_SECONDS * 1000}"
 
 
-def text_of(reply: Any) -> str:
-    return reply.decode() if isinstance(reply, bytes) else str(reply)
-
-
-def ask_at(address: str, *words: object) -> Any:
-    with HostConnection((address, PORT), 25) as connection:
-        return connection.command(*words)
-
-
-class Node:
-    """`folder` is the data folder. The log lies beside it."""
-
-    def __init__(self, cluster: "HostedCluster", folder: Path) -> None:
-        self._cluster, self.folder = cluster, folder
-        self.server, self.options = cluster.server, list(cluster.options)
-        self.host = cluster.network.add_host()
-        self.process: subprocess.Popen[bytes] | None = None
-        folder.mkdir()
-
-    def __repr__(self) -> str:
-        return f"{self.host.address}:{PORT}"
-
-    def launch(self) -> None:
-        words = [*self.host.launcher, program(self.server), *_OPTIONS.split(), *self.options]
-        environment = ENVIRONMENT | self._cluster.variables
-        with self.folder.with_suffix(".log").open("ab") as log:
-            self.process = subprocess.Popen(words, cwd=self.folder, env=environment, stdout=log, stderr=log)
-
-    def start(self) -> None:
-        self.launch()
-        wait_for(lambda: not self.ask("PING").startswith("LOADING"), f"the start of {self}", passing=(OSError,))
-
-    def is_running(self) -> bool:
-        return self.process is not None and self.process.poll() is None
-
-    def send_signal(self, number: signal.Signals) -> None:
-        assert self.process
-        self.process.send_signal(number)
-
-    def stop(self, number: signal.Signals = signal.SIGTERM) -> None:
-        if self.process and self.is_running():
-            self.send_signal(number)
-            self.process.wait(60)
-
-    def kill(self) -> None:
-        self.stop(signal.SIGKILL)
-
-    def move(self) -> None:
-        """Gives the stopped node another address."""
-        self.host = self._cluster.network.add_host()
-
-    def wipe(self) -> None:
-        self.kill()
-        shutil.rmtree(self.folder)
-        self.folder.mkdir()
-
-    def copy_folder(self, name: str) -> Path:
-        """As a snapshot of its volume."""
-        self.send_signal(signal.SIGSTOP)
-        copy = shutil.copytree(self.folder, self.folder.with_suffix(f".{name}"))
-        self.send_signal(signal.SIGCONT)
-        return Path(copy)
-
-    def put_back(self, copy: Path) -> None:
-        self.wipe()
-        shutil.copytree(copy, self.folder, dirs_exist_ok=True)
-
-    def log(self) -> str:
-        return self.folder.with_suffix(".log").read_text(errors="replace")
-
-    def ask(self, command: str, *more: object) -> str:
-        """Returns the reply as text, also an error."""
-        return text_of(ask_at(self.host.address, *command.split(), *more))
-
-    def order(self, command: str, *more: object) -> None:
-        reply = self.ask(command, *more)
-        assert reply == "OK", f"{self} answers {command} with {reply}"
-
-    @property
-    def id(self) -> str:
-        return self.ask("CLUSTER MYID")
-
-    def meet(self, other: "Node") -> str:
-        return self.ask(f"CLUSTER MEET {other.host.address} {PORT}")
-
-    def is_primary(self) -> bool:
-        return "role:master" in self.ask("INFO replication")
-
-    def is_voter(self) -> bool:
-        own = next(line for line in self.ask("GROUP STATUS").splitlines() if line.endswith("this node"))
-        return "no vote" not in own
-
-    def keys(self) -> set[str]:
-        names = ask_at(self.host.address, "KEYS", "*")
-        assert isinstance(names, list), f"{self} answers KEYS with {text_of(names)}"
-        return {key.decode() for key in names}
-
-
-class HostedCluster:
+class HostedCluster(Deployment):
     """After `create`, the first nodes are the primaries in the order of their slots. Their replicas follow."""
 
     def __init__(self, server: str, folder: Path) -> None:
@@ -132,31 +29,42 @@ class HostedCluster:
         self.nodes: list[Node] = []
 
     def add_node(self) -> Node:
-        node = Node(self, self.folder / f"node-{len(self.nodes)}")
+        """Its folder is the data folder. The log lies beside it, and `check_logs` reports a panic."""
+        folder = self.folder / f"node-{len(self.nodes)}"
+        node = Node(
+            program(self.server),
+            folder,
+            *_OPTIONS.split(),
+            *self.options,
+            port=PORT,
+            host=self.network.add_host(),
+            bare=True,
+            environment=self.variables,
+            log=folder.with_suffix(".log"),
+            timeout=25,
+            may_panic=True,
+        )
         self.nodes.append(node)
-        node.start()
-        return node
+        return node.start()
 
-    def running(self) -> list[Node]:
-        return [node for node in self.nodes if node.is_running()]
+    def move(self, node: Node) -> None:
+        """Gives a stopped node another address."""
+        node.host = self.network.add_host()
+
+    def change_server(self, server: str) -> None:
+        """All nodes run this server from their next start on."""
+        self.server = server
+        for node in self.nodes:
+            node.program = program(server)
 
     def create(self, primaries: int = 3, replicas: int = 1, *options: str) -> list[Node]:
         """Forms the cluster, and writes KEYS."""
         self.options += options
         nodes = [self.add_node() for _ in range(primaries * (1 + replicas))]
-        for number, node in enumerate(nodes[:primaries]):
-            first, end = (16384 * place // primaries for place in (number, number + 1))
-            node.order(f"CLUSTER ADDSLOTSRANGE {first} {end - 1}")
-        for node in nodes[1:]:
-            node.meet(nodes[0])
-        for number, node in enumerate(nodes[primaries:]):
-            self.replicate(node, nodes[number % primaries])
+        form(nodes, [range(SLOTS * part // primaries, SLOTS * (part + 1) // primaries) for part in range(primaries)])
         self.settle()
         self.fill()
         return nodes
-
-    def replicate(self, node: Node, primary: Node) -> None:
-        wait_for(lambda: node.ask("CLUSTER REPLICATE", primary.id) == "OK", f"{node} to follow {primary}", pause=0.1)
 
     def settle(self) -> None:
         """Waits until the running nodes serve, know each other's roles, and have their copies."""
@@ -165,11 +73,11 @@ class HostedCluster:
             nodes = self.running()
             replicas = [node for node in nodes if not node.is_primary()]
             for node in nodes:
-                lines = [line for line in node.ask("CLUSTER NODES").splitlines() if ",fail" not in line]
-                assert "cluster_state:ok" in node.ask("CLUSTER INFO"), node
+                lines = [line for line in node.query("CLUSTER NODES").splitlines() if ",fail" not in line]
+                assert "cluster_state:ok" in node.query("CLUSTER INFO"), node
                 assert (len(lines), sum("slave" in line for line in lines)) == (len(nodes), len(replicas)), lines
-            is_whole = self.server != "ours" or all("group_state:ok" in node.ask("INFO group") for node in nodes)
-            has_copies = all("master_link_status:up" in node.ask("INFO replication") for node in replicas)
+            is_whole = self.server != "ours" or all("group_state:ok" in node.query("INFO group") for node in nodes)
+            has_copies = all("master_link_status:up" in node.query("INFO replication") for node in replicas)
             if self.server != "ours":
                 has_copies &= all(map(self._follows_a_primary, replicas))
             return has_copies and (is_whole or len(nodes) < len(self.nodes))
@@ -180,24 +88,23 @@ class HostedCluster:
         """A replica of Redis that has missed a failover can stay with the former primary, and would never take over."""
 
         def source_of(node: Node) -> Node:
-            info = node.ask("INFO replication")
+            info = node.query("INFO replication")
             return next((other for other in self.nodes if f"master_host:{other.host.address}\r" in info), node)
 
         source = source_of(replica)
         if source.is_primary():
             return True
-        replica.ask("CLUSTER REPLICATE", source_of(source).id)
+        replica.query("CLUSTER REPLICATE", source_of(source).id)
         return False
 
     def route(self, entry: Node, *words: object) -> Any:
-        address = entry.host.address
-        reply = ask_at(address, *words)
+        with entry.connect() as connection:
+            reply = connection.command(*words)
         for _ in range(3):
             if not isinstance(reply, ErrorReply) or not reply.startswith((b"MOVED", b"ASK")):
                 break
-            with HostConnection((reply.decode().split()[-1].rpartition(":")[0], PORT)) as connection:
-                connection.socket.sendall(encode("ASKING") + encode(*words))
-                reply = [connection.reply(), connection.reply()][1]
+            with Connection(PORT, 10, host=reply.decode().split()[-1].rpartition(":")[0]) as connection:
+                reply = connection.commands([["ASKING"], words])[1]
         return reply
 
     def fill(self) -> None:
@@ -267,4 +174,4 @@ class HostedCluster:
 
     def check_logs(self) -> None:
         for node in self.nodes:
-            assert not (panic := panic_in(node.log())), f"{node} has panicked: {panic}"
+            assert not (panic := panic_in(node.output())), f"{node} has panicked: {panic}"

@@ -1,14 +1,13 @@
 """What operators do to a cluster, and what happens to it. Each function takes the same steps on both servers."""
 
 import shutil
-import signal
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from clusters import REDIS
-from hosts import KEYS, NODE_TIMEOUT_SECONDS, PORT, HostedCluster, Node
-from pykit import wait_for
+from hosts import KEYS, NODE_TIMEOUT_SECONDS, PORT, HostedCluster
+from pykit import REDIS, Node, wait_for
+from pykit.cluster import replicate
 
 ALL = len(KEYS)
 THIRD = ALL // 3
@@ -67,9 +66,9 @@ def a_primary_dies(cluster: HostedCluster) -> None:
 @mishap()
 def a_primary_freezes_and_wakes(cluster: HostedCluster) -> None:
     primary = cluster.create()[0]
-    primary.send_signal(signal.SIGSTOP)
+    primary.freeze()
     outlast_node_timeout()
-    primary.send_signal(signal.SIGCONT)
+    primary.wake()
 
 
 @mishap()
@@ -107,17 +106,17 @@ def the_replica_of_a_single_shard_dies_and_is_replaced(cluster: HostedCluster) -
     primary.order("CLUSTER FORGET", former)
     replica.start()
     replica.meet(primary)
-    cluster.replicate(replica, primary)
+    replicate(replica, primary)
     cluster.settle()
 
 
 @mishap()
 def a_replica_pauses_and_then_its_primary_dies(cluster: HostedCluster) -> None:
     nodes = cluster.create(3, 1, "--cluster-node-timeout", "5000")
-    nodes[3].send_signal(signal.SIGSTOP)
+    nodes[3].freeze()
     time.sleep(3)
     nodes[0].kill()
-    nodes[3].send_signal(signal.SIGCONT)
+    nodes[3].wake()
     time.sleep(5)
 
 
@@ -130,7 +129,7 @@ def all_primaries_die_and_the_replicas_get_takeover(cluster: HostedCluster) -> N
     nodes[3].order("CLUSTER FAILOVER TAKEOVER")
     for node in nodes[4:]:
         # Once there is a majority again, a replica may take over by itself before it gets the order.
-        reply = node.ask("CLUSTER FAILOVER TAKEOVER")
+        reply = node.query("CLUSTER FAILOVER TAKEOVER")
         assert reply == "OK" or node.is_primary(), f"{node} answers with {reply}"
 
 
@@ -192,14 +191,14 @@ def all_nodes_restart_one_by_one(cluster: HostedCluster) -> None:
 def a_node_restarts_at_a_new_address(cluster: HostedCluster) -> None:
     node = cluster.create(3, 0)[2]
     node.stop()
-    node.move()
+    cluster.move(node)
     node.start()
 
 
 @mishap()
 def all_nodes_restart_at_new_addresses_and_meet(cluster: HostedCluster) -> None:
     nodes = cluster.create()
-    cluster.restart_all(lambda: [node.move() for node in nodes])
+    cluster.restart_all(lambda: [cluster.move(node) for node in nodes])
     for node in nodes[1:]:
         nodes[0].meet(node)
 
@@ -273,7 +272,7 @@ def a_replica_loses_its_disk_and_is_added_again(cluster: HostedCluster) -> None:
     former = nodes[3].id
     nodes[3].wipe()
     for node in cluster.running():
-        node.ask("CLUSTER FORGET", former)
+        node.query("CLUSTER FORGET", former)
     nodes[3].start()
     cluster.redis_cli("add-node", nodes[3], nodes[0], "--cluster-slave", "--cluster-master-id", nodes[0].id)
     cluster.settle()
@@ -286,19 +285,19 @@ def a_stopped_primary_is_forgotten_started_and_reset(cluster: HostedCluster) -> 
     last.stop()
     outlast_node_timeout()
     for node in others:
-        node.ask("CLUSTER FORGET", former)
+        node.query("CLUSTER FORGET", former)
     last.start()
     time.sleep(2)
-    last.ask("CLUSTER RESET")
+    last.query("CLUSTER RESET")
     # A removed node of ours lists its keys only after this command, which Redis does not know.
-    last.ask("GROUP RECOVER FORCE")
+    last.query("GROUP RECOVER FORCE")
 
 
 @mishap()
 def a_primary_with_keys_gets_reset_and_replicate(cluster: HostedCluster) -> None:
     first, second, _ = cluster.create(3, 0)
     for command in "RESET HARD", "FLUSHSLOTS", f"REPLICATE {second.id}":
-        first.ask(f"CLUSTER {command}")
+        first.query(f"CLUSTER {command}")
 
 
 @mishap(served=0)
@@ -306,13 +305,13 @@ def the_only_running_copy_gets_reset(cluster: HostedCluster) -> None:
     nodes = cluster.create(3, 1, "--cluster-replica-no-failover", "yes")
     nodes[0].kill()
     outlast_node_timeout()
-    nodes[3].ask("CLUSTER RESET")
+    nodes[3].query("CLUSTER RESET")
 
 
 @mishap()
 def an_uninvolved_node_gets_setslot_node(cluster: HostedCluster) -> None:
     _, second, third = cluster.create(3, 0)
-    third.ask("CLUSTER SETSLOT 3300 NODE", second.id)
+    third.query("CLUSTER SETSLOT 3300 NODE", second.id)
     time.sleep(3)
 
 
@@ -335,7 +334,7 @@ def a_half_moved_slot_gets_fix(cluster: HostedCluster) -> None:
 def a_slot_loses_its_owner_and_gets_fix(cluster: HostedCluster) -> None:
     nodes = cluster.create(3, 0)
     for node in nodes:
-        node.ask("CLUSTER DELSLOTS 3300")
+        node.query("CLUSTER DELSLOTS 3300")
     cluster.redis_cli("fix", nodes[0])
 
 
@@ -356,7 +355,7 @@ def shards_are_made_one_by_one_and_then_meet(cluster: HostedCluster) -> None:
     for primary, replica, slots in zip(nodes, nodes[3:], ["0 5460", "5461 10921", "10922 16383"], strict=False):
         primary.order(f"CLUSTER ADDSLOTSRANGE {slots}")
         replica.meet(primary)
-        cluster.replicate(replica, primary)
+        replicate(replica, primary)
     nodes[0].meet(nodes[1])
     nodes[1].meet(nodes[2])
     cluster.settle()
@@ -381,7 +380,7 @@ def the_nodes_start_on_the_folders_of_redis(cluster: HostedCluster) -> None:
     open_slot(nodes[0], nodes[2], 5)
     for node in nodes:
         node.stop()
-        node.server = cluster.server = server
+    cluster.change_server(server)
     cluster.restart_all()
     cluster.settle()
 
@@ -391,14 +390,14 @@ def a_slot_is_taken_and_its_way_back_meets_a_failover(cluster: HostedCluster) ->
     nodes = cluster.create()
     first = nodes[0].id
     # In Redis, the slot changes its owner only if the taker has the higher epoch.
-    nodes[1].ask("CLUSTER BUMPEPOCH")
+    nodes[1].query("CLUSTER BUMPEPOCH")
     nodes[1].order("CLUSTER SETSLOT 3300 NODE", nodes[1].id)
     time.sleep(1)
     nodes[3].stop()
     nodes[3].start()
     cluster.settle()
-    nodes[0].send_signal(signal.SIGSTOP)
-    nodes[1].ask("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE", first)
+    nodes[0].freeze()
+    nodes[1].query("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE", first)
     wait_for(nodes[3].is_primary, "the failover")
-    nodes[0].send_signal(signal.SIGCONT)
+    nodes[0].wake()
     time.sleep(3)

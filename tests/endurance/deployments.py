@@ -10,10 +10,11 @@ from abc import ABC, abstractmethod
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
+import pykit
 from binaries import Binaries
-from nodes import Login, Node
-from pykit import ENVIRONMENT, REPOSITORY, wait_for
-from pykit.server import panic_in
+from nodes import InstalledNode
+from pykit import ENVIRONMENT, REPOSITORY, Login, Node, wait_for
+from pykit.node import panic_in
 
 _TOOL_SECONDS_MAX = 600
 _SETTLE_SECONDS_MAX = 120
@@ -23,9 +24,9 @@ _DOWN_SECONDS = 3
 _FREQUENT_REWRITES = "auto-aof-rewrite-min-size 4mb\n"
 
 
-class Deployment(ABC):
+class Deployment(pykit.Deployment, ABC):
     name: str
-    nodes: list[Node]
+    nodes: list[InstalledNode]
     # What apps/ needs to connect.
     access: dict[str, object]
     _cli_options: list[object]
@@ -45,16 +46,10 @@ class Deployment(ABC):
 
     def settle(self) -> None:
         def is_whole() -> bool:
-            if ended := [node for node in self.nodes if node.server.has_ended()]:
-                raise RuntimeError(f"{ended[0]} has ended:\n{ended[0].server.output()[-2000:]}")
             self._check_health()
             return True
 
-        passing = (AssertionError, OSError)
-        wait_for(is_whole, f"a whole {self.name}", seconds=_SETTLE_SECONDS_MAX, pause=0.5, passing=passing)
-
-    def primaries(self) -> list[Node]:
-        return [node for node in self.nodes if node.is_primary()]
+        self.wait_for(is_whole, f"a whole {self.name}", _SETTLE_SECONDS_MAX, pause=0.5)
 
     def kill(self, node: Node) -> None:
         node.kill()
@@ -100,7 +95,7 @@ class Deployment(ABC):
             restart = pool.submit(self._tool, tool, "restart", *address)
             while wait([restart], timeout=0.1).not_done:
                 for node in self.nodes:
-                    if node.server.has_ended():
+                    if node.has_ended():
                         node.start()
             restart.result()
         assert [node.starts - 1 for node in self.nodes] == starts, "not every node has restarted once"
@@ -136,7 +131,7 @@ class Single(Deployment):
 
     def __init__(self, folder: Path, binaries: Binaries) -> None:
         super().__init__(folder, binaries)
-        self._node = Node(self._installed, self.folder / "6379", 6379)
+        self._node = InstalledNode(self._installed, self.folder / "6379", 6379)
         self._node.configure(_FREQUENT_REWRITES)
         self.nodes = [self._node]
         self._cli_options = ["-p", self._node.port]
@@ -175,8 +170,8 @@ class Group(Deployment):
         script, lines, *_ = re.findall(r"```\w+\n(.*?)```", page, re.S)
         self._certificate_script = re.sub(r"db\d", "localhost", script)
         subprocess.run(["bash", "-ec", self._certificate_script], cwd=self.folder, check=True, capture_output=True)
-        login = Login("admin", "ADMIN_PASSWORD", self.folder / "ca.crt")
-        self.nodes = [Node(self._installed, self.folder / str(port), port, login) for port in self._PORTS]
+        login = Login("ADMIN_PASSWORD", "admin", self.folder / "ca.crt")
+        self.nodes = [InstalledNode(self._installed, self.folder / str(port), port, login) for port in self._PORTS]
         lines = re.sub(r"db(\d):6379", lambda found: f"localhost:{self._PORTS[int(found[1]) - 1]}", lines)
         for node, sentinel_port in zip(self.nodes, self._SENTINEL_PORTS, strict=True):
             node.configure(lines.replace("port 26379", f"port {sentinel_port}") + _FREQUENT_REWRITES)
@@ -239,7 +234,7 @@ class Cluster(Deployment):
         self._cli_options = ["-p", self.nodes[0].port]
         self.access = {"kind": self.name, "ports": [node.port for node in self.nodes]}
 
-    def _make_nodes(self, ports: range, groups: int) -> list[Node]:
+    def _make_nodes(self, ports: range, groups: int) -> list[InstalledNode]:
         lines = [
             "cluster-enabled yes",
             f"cluster-groups {groups}",
@@ -249,7 +244,7 @@ class Cluster(Deployment):
             "storage-engine fjall",
             "maxmemory 16mb",
         ]
-        nodes = [Node(self._installed, self.folder / str(port), port) for port in ports]
+        nodes = [InstalledNode(self._installed, self.folder / str(port), port) for port in ports]
         for node in nodes:
             node.configure("\n".join(lines) + "\n")
         return nodes

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from programs import Program
 from pykit import wait_for
+from pykit.history import Finding, History, Write
 from workload import Workload
 
 # Celery looks for abandoned jobs only every 100 seconds.
@@ -34,6 +35,9 @@ class Entry:
 class Jobs(Workload):
     def __init__(self, name: str, client: Program, steps_per_second: float, worker: Program) -> None:
         super().__init__(name, client, steps_per_second)
+        # The journal is the set of jobs that have run.
+        self._history = History("set", time.time)
+        self.writes = self._history.writes
         self._worker = worker
         self._worker.journal.touch()
         self._drain_seconds = _DRAIN_SECONDS_MAX
@@ -53,9 +57,9 @@ class Jobs(Workload):
         self._call_patiently("prepare")
 
     def _step(self) -> None:
-        write = self.ledger.add("queue")
-        self._call("add", write.number)
-        write.acknowledged = time.time()
+        write = self._history.send(len(self.writes))
+        self._call("add", write.value)
+        write.acknowledge()
 
     def forget_since(self, moment: float) -> None:
         super().forget_since(moment)
@@ -79,47 +83,47 @@ class Jobs(Workload):
             self._worker.start()
         return max(self._runs(), default=-1) >= first
 
-    def _missing(self) -> tuple[list[int], list[int]]:
-        """Returns the acknowledged jobs that have not run: those without an excuse, and those with one."""
-        ran = set(self._runs())
+    def _judge_runs(self) -> tuple[list[Finding], list[Write]]:
+        """Returns the findings without an excuse, and the lost jobs that have one."""
+        findings = self._history.read(self._runs)
         breaks = [entry.moment for entry in self._entries() if entry.event == "disconnected"]
-        lost, excused = [], []
-        for write in (write for write in self.ledger.writes if write.acknowledged and write.number not in ran):
-            if near := [moment for moment in breaks if 0 <= moment - write.sent <= _UNDER_WAY_SECONDS]:
+        unexcused = []
+        excused = []
+        for finding in findings:
+            lost = finding.write if finding.fault == "Lost" else None
+            if lost and (near := [moment for moment in breaks if 0 <= moment - lost.sent <= _UNDER_WAY_SECONDS]):
                 breaks.remove(near[0])
-                excused.append(write.number)
+                excused.append(lost)
             else:
-                lost.append(write.number)
-        return lost, excused
+                unexcused.append(finding)
+        return unexcused, excused
 
     def _audit(self) -> None:
         with suppress(AssertionError):
-            wait_for(lambda: not self._missing()[0], seconds=self._drain_seconds, pause=0.5)
-        for number in self._missing()[0]:
-            self._find(f"job {number} was acknowledged and has not run")
+            wait_for(lambda: not self._judge_runs()[0], seconds=self._drain_seconds, pause=0.5)
+        for finding in self._judge_runs()[0]:
+            self._find(f"{finding} in the journal")
         completed = set()
         for entry in self._entries():
             if entry.event == "completed" and not self._undone[0] <= entry.moment <= self._undone[1]:
                 completed.add(entry.number)
             elif entry.event == "ran" and entry.number in completed:
                 self._find(f"job {entry.number} ran again after its end was acknowledged")
-            elif entry.event == "ran" and entry.number not in range(len(self.ledger.writes)):
-                self._find(f"job {entry.number} ran and was never sent")
 
     def _stage_loss(self) -> str:
         self._worker.kill()
         self._step()
-        lost = self.ledger.writes[-1].number
+        lost = self.writes[-1].index
         self._call("purge")
         self._worker.start()
         self._step()
         wait_for(lambda: self._has_served(lost + 1), "the job after the deleted one", pause=0.2)
         self._drain_seconds = 0
-        return f"job {lost} was acknowledged"
+        return f"lost write: {lost} in the journal"
 
     def summary(self) -> str:
         runs = self._runs()
         repeated = len(runs) - len(set(runs))
-        excused = len(self._missing()[1])
+        excused = len(self._judge_runs()[1])
         crashes = f", {self._crashes} crashes of the worker" if self._crashes else ""
         return f"{super().summary()}, {repeated} jobs repeated, {excused} under way when a connection broke{crashes}"

@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from deployments import Deployment
-from nodes import Node
+from nodes import InstalledNode
 from workload import Workload
 
 MEMORY, DISK, FILES, P99 = "resident memory, MiB", "disk, MiB", "open files", "p99, ms"
@@ -35,8 +35,8 @@ def _anonymous_bytes(process: int) -> int:
     return (resident - of_files) * os.sysconf("SC_PAGE_SIZE")
 
 
-def _measure(node: Node) -> dict[str, float]:
-    processes = _with_children(node.server.process.pid)
+def _measure(node: InstalledNode) -> dict[str, float]:
+    processes = _with_children(node.process.pid)
     return {
         MEMORY: sum(map(_anonymous_bytes, processes)) / _MIB,
         DISK: sum(path.stat().st_blocks * 512 for path in node.data.rglob("*")) / _MIB,
@@ -46,7 +46,7 @@ def _measure(node: Node) -> dict[str, float]:
 
 class Sampler:
     def __init__(self, deployment: Deployment) -> None:
-        self.curves: dict[str, dict[Node, Curve]] = {name: defaultdict(list) for name in (MEMORY, DISK, FILES)}
+        self.curves: dict[str, dict[InstalledNode, Curve]] = {name: defaultdict(list) for name in (MEMORY, DISK, FILES)}
         self._deployment = deployment
         self._is_over = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)

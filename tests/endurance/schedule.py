@@ -8,8 +8,7 @@ from functools import partial
 
 from applications import workloads_of
 from deployments import Cluster, Deployment, Group
-from nodes import Node
-from pykit import Checks
+from pykit import Checks, Node
 
 # Each event of the second half is a kill.
 _LATE_KILLS = [0.56, 0.68, 0.81, 0.93]

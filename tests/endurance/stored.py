@@ -1,45 +1,57 @@
 """Workloads whose writes stay in the servers. Each reads a key before it writes, so no write can hide a loss."""
 
+import hashlib
 import random
 import time
 from abc import abstractmethod
+from collections.abc import Callable
+from typing import Any
 
 from programs import Program
+from pykit.history import History
 from workload import Workload
 
 
 class Stored(Workload):
     """Goes round a fixed set of keys, which bounds the data."""
 
-    def __init__(self, name: str, client: Program, steps_per_second: float, keys: int) -> None:
+    def __init__(self, name: str, client: Program, steps_per_second: float, histories: list[History]) -> None:
         super().__init__(name, client, steps_per_second)
-        self._keys = [f"k{number}" for number in range(keys)]
+        self._histories = {f"k{number}": history for number, history in enumerate(histories)}
+        self._keys = list(self._histories)
         self._steps = 0
 
     def prepare(self) -> None:
         self._call_patiently("prepare")
         for key in self._keys:
-            request = self._next_write(key)
-            self._call_patiently(*request)
-            self.ledger.writes[-1].acknowledged = time.time()
+            self._write(key, self._call_patiently)
 
     def _step(self) -> None:
         self._steps += 1
         key = self._keys[self._steps % len(self._keys)]
-        self._compare(key, self._call("read", key))
-        self._call(*self._next_write(key))
-        self.ledger.writes[-1].acknowledged = time.time()
+        self._read(key, self._call)
+        self._write(key, self._call)
 
     def _audit(self) -> None:
         for key in self._keys:
-            self._compare(key, self._call_patiently("read", key))
+            self._read(key, self._call_patiently)
+
+    def _write(self, key: str, call: Callable[..., Any]) -> None:
+        request, value = self._next_write(key, len(self.writes))
+        self.writes.append(self._histories[key].send(value))
+        call(*request)
+        self.writes[-1].acknowledge()
+
+    def _read(self, key: str, call: Callable[..., Any]) -> None:
+        if findings := self._histories[key].read(lambda: self._values_in(call("read", key))):
+            self._find(f"{key} has {len(findings)} faults, such as {findings[0]}")
 
     @abstractmethod
-    def _next_write(self, key: str) -> tuple[object, ...]:
-        """Enters a write in the ledger, and returns its request."""
+    def _next_write(self, key: str, number: int) -> tuple[tuple[object, ...], str]:
+        """Returns a request, and the value that it has in the key's history."""
 
     @abstractmethod
-    def _compare(self, key: str, stored: object) -> None: ...
+    def _values_in(self, stored: Any) -> list[str]: ...
 
 
 class Texts(Stored):
@@ -49,27 +61,30 @@ class Texts(Stored):
     _DELETES_ONE_IN = 11
 
     def __init__(self, name: str, client: Program, steps_per_second: float, keys: int, text_bytes: int) -> None:
-        super().__init__(name, client, steps_per_second, keys)
+        super().__init__(name, client, steps_per_second, [History("register", time.time) for _ in range(keys)])
         self._text_bytes = text_bytes
 
-    def _text(self, number: int | None) -> str | None:
-        if number is None or number % self._DELETES_ONE_IN == 0:
-            return None
-        return f"{number} {random.Random(number).randbytes(self._text_bytes // 2).hex(' ', 8)}"
+    def _next_write(self, key: str, number: int) -> tuple[tuple[object, ...], str]:
+        if number % self._DELETES_ONE_IN == 0:
+            return ("delete", key), _digest(None)
+        text = f"{number} {random.Random(number).randbytes(self._text_bytes // 2).hex(' ', 8)}"
+        return ("write", key, text), _digest(text)
 
-    def _next_write(self, key: str) -> tuple[object, ...]:
-        text = self._text(self.ledger.add(key).number)
-        return ("write", key, text) if text else ("delete", key)
-
-    def _compare(self, key: str, stored: object) -> None:
-        numbers = self.ledger.possibly_last(key)
-        if stored not in [self._text(number) for number in numbers]:
-            self._find(f"{key} has {stored!r:.40}, and not one of the writes {numbers}")
+    def _values_in(self, stored: Any) -> list[str]:
+        return [_digest(stored)]
 
     def _stage_loss(self) -> str:
-        key = next(key for key in self._keys if all(map(self._text, self.ledger.possibly_last(key))))
+        last_writes = ((key, history.writes[-1]) for key, history in self._histories.items())
+        key, write = next((key, write) for key, write in last_writes if write.acknowledged and write.value != "-")
         self._call("delete", key)
-        return f"{key} has None"
+        return f"{key} has 1 faults, such as lost write: {write.value}"
+
+
+def _digest(text: object) -> str:
+    """Begins with the first word of a text, which is the number of its write."""
+    if text is None:
+        return "-"
+    return f"{''.join(str(text).split()[:1])[:12]}/{hashlib.sha256(repr(text).encode()).hexdigest()[:16]}"
 
 
 class Series(Stored):
@@ -77,22 +92,35 @@ class Series(Stored):
 
     _RETENTION = 2000
 
-    def _next_write(self, key: str) -> tuple[object, ...]:
-        return "write", key, self.ledger.add(key).number, self._RETENTION
+    def __init__(self, name: str, client: Program, steps_per_second: float, keys: int) -> None:
+        super().__init__(name, client, steps_per_second, [History("set", time.time) for _ in range(keys)])
+        self._expired = 0
 
-    def _compare(self, key: str, stored: object) -> None:
+    def _next_write(self, key: str, number: int) -> tuple[tuple[object, ...], str]:
+        # This sample ends the retention of the old ones in its own series.
+        for write in self._histories[key].writes:
+            if write.acknowledged and _timestamp(write.value) <= number - self._RETENTION:
+                write.doubt()
+                self._expired += 1
+        return ("write", key, number, self._RETENTION), _sample(number, number)
+
+    def _values_in(self, stored: Any) -> list[str]:
         assert isinstance(stored, list)
-        samples = {tuple(sample) for sample in stored}
-        writes = self.ledger.writes_to(key)
-        sent = {(write.number, write.number) for write in writes}
-        oldest = writes[-1].number - self._RETENTION
-        due = {(write.number, write.number) for write in writes if write.acknowledged and write.number > oldest}
-        if lost := due - samples:
-            self._find(f"{key} lacks {len(lost)} samples, such as {min(lost)}")
-        if invented := samples - sent:
-            self._find(f"{key} has {len(invented)} samples that were never sent, such as {min(invented)}")
+        return [_sample(*sample) for sample in stored]
+
+    def _acknowledged(self) -> int:
+        return super()._acknowledged() + self._expired
 
     def _stage_loss(self) -> str:
-        write = next(write for write in reversed(self.ledger.writes_to(self._keys[0])) if write.acknowledged)
-        self._call("delete", self._keys[0], write.number)
-        return f"{self._keys[0]} lacks 1 samples"
+        key = self._keys[0]
+        write = next(write for write in reversed(self._histories[key].writes) if write.acknowledged)
+        self._call("delete", key, _timestamp(write.value))
+        return f"{key} has 1 faults, such as lost write: {write.value}"
+
+
+def _sample(timestamp: int, value: float) -> str:
+    return f"{timestamp}={float(value)}"
+
+
+def _timestamp(sample: object) -> int:
+    return int(str(sample).partition("=")[0])

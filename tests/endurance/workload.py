@@ -1,4 +1,4 @@
-"""One use of a deployment: a thread that sends requests through a library at a steady rate, and keeps the ledger."""
+"""One use of a deployment: a thread that sends requests through a library at a steady rate, and records them."""
 
 import threading
 import time
@@ -6,9 +6,9 @@ from abc import ABC, abstractmethod
 from collections import Counter
 from typing import Any
 
-from ledger import Ledger
 from programs import LibraryError, Program
 from pykit import wait_for
+from pykit.history import Write
 
 # Between the events. A library may find a dead connection late, and a busy machine can cause a time-out or a failover.
 _CALM_ERROR_SHARE_MAX = 0.01
@@ -18,7 +18,8 @@ _CALM_ERRORS_EXCUSED = 10
 class Workload(ABC):
     def __init__(self, name: str, client: Program, steps_per_second: float) -> None:
         self.name = name
-        self.ledger = Ledger()
+        # To all its keys. The index of a write is its number.
+        self.writes: list[Write] = []
         # When each answer came, and after how many milliseconds.
         self.latencies: list[tuple[float, float]] = []
         self.errors: Counter[str] = Counter()
@@ -70,14 +71,17 @@ class Workload(ABC):
         self._findings.append(f"{time.strftime('%T')} {finding}")
 
     def await_progress(self) -> None:
-        count = len(self.ledger.writes)
+        count = len(self.writes)
         wait_for(lambda: self._has_served(count), f"progress of {self.name}", seconds=120, pause=0.2)
 
     def _has_served(self, first: int) -> bool:
-        return any(write.acknowledged for write in self.ledger.writes[first:])
+        return any(write.acknowledged for write in self.writes[first:])
 
     def forget_since(self, moment: float) -> None:
-        self.ledger.doubt_since(moment)
+        """For a restore: a backup promises only the writes that were acknowledged before it began."""
+        for write in self.writes:
+            if write.acknowledged and write.acknowledged >= moment:
+                write.doubt()
 
     def judge(self) -> None:
         """Fails for all that was found since the last call. The workload must be paused."""
@@ -86,8 +90,8 @@ class Workload(ABC):
         assert not findings, f"{len(findings)} findings:\n    " + "\n    ".join(findings[:10])
 
     def judge_errors(self) -> None:
-        """The ledger excuses a write that has failed, so it would prove little if many did."""
-        allowed = _CALM_ERRORS_EXCUSED + _CALM_ERROR_SHARE_MAX * len(self.ledger.writes)
+        """The judge excuses a write that has failed, so it would prove little if many did."""
+        allowed = _CALM_ERRORS_EXCUSED + _CALM_ERROR_SHARE_MAX * len(self.writes)
         assert self._calm_errors <= allowed, f"{self._calm_errors} requests failed between the events"
 
     def prove_judge(self) -> None:
@@ -97,10 +101,12 @@ class Workload(ABC):
         findings, self._findings = self._findings, []
         assert any(expected in finding for finding in findings), f"{expected!r} is not among {findings[:10]}"
 
+    def _acknowledged(self) -> int:
+        return sum(write.acknowledged is not None for write in self.writes)
+
     def summary(self) -> str:
-        acknowledged = sum(write.acknowledged is not None for write in self.ledger.writes)
         errors = f"{self.errors.total()} errors ({self._calm_errors} between the events)"
-        return f"{acknowledged} of {len(self.ledger.writes)} writes acknowledged, {errors}"
+        return f"{self._acknowledged()} of {len(self.writes)} writes acknowledged, {errors}"
 
     @abstractmethod
     def prepare(self) -> None:
@@ -111,7 +117,7 @@ class Workload(ABC):
 
     @abstractmethod
     def _audit(self) -> None:
-        """Compares the whole ledger with what has become of it."""
+        """Judges all that is stored."""
 
     @abstractmethod
     def _stage_loss(self) -> str:

@@ -189,8 +189,10 @@ def uring(_: Plan) -> Iterator[Stage]:
 
 def failovers(plan: Plan) -> Iterator[Stage]:
     script = partial(serving, needs=("build", "client-libraries", "iproute2"), network=Network.HOST, about=GROUPS)
+    # The tests' build has the judge of lost writes.
+    judged = partial(script, needs=("build", "client-libraries", "iproute2", "build-tests"))
     rounds = plan.amount("--rounds 3 --redis-rounds 1", "--rounds 100 --redis-rounds 6")
-    yield script("group-faults", f"tests/group/faults --seed {plan.seed} {rounds}", width=2)
+    yield judged("group-faults", f"tests/group/faults --seed {plan.seed} {rounds}", width=2)
     yield script("group-clients", "tests/group/clients --more-libraries", width=2)
     yield script("group-cluster-clients", "tests/group/clients --system cluster")
     for name in "cli", "procedures", "clients", "redis_py_suite":
@@ -198,12 +200,12 @@ def failovers(plan: Plan) -> Iterator[Stage]:
     # Each of these schedules has found a fault.
     regressions = "4 7103008 7103070 7103095 8302007 8302042 8401061"
     schedules = "tests/cluster/schedules " + plan.amount(regressions, f"{plan.seed} --count 100")
-    yield script("cluster-schedules", schedules, width=ALONE)
+    yield judged("cluster-schedules", schedules, width=ALONE)
     for kind in "kill", "coordinated":
         yield serving(f"sentinel-{kind}", f"{PYTHON} tests/sentinel/run {kind} {plan.amount(5, 100)}", about="sentinel")
     for engine in "memory", "fjall":
         command = f"tests/group/large --engine {engine} {plan.amount('--megabytes 200 --kills 3 --restarts 1', '')}"
-        yield script(f"group-large-{engine}", command, width=ALONE, about="group/large")
+        yield judged(f"group-large-{engine}", command, width=ALONE, about="group/large")
     large = "cargo test --locked --release -p simurgh-cluster --lib -- --ignored"
     yield computing("five-hundred-nodes", large, needs=("build",), about="cluster/src/group/")
 
@@ -262,7 +264,7 @@ def packages(plan: Plan) -> Iterator[Stage]:
     command = f"tests/packages/run --built={PACKAGES}"
     yield serving("packages", command, needs=("build-packages",), network=Network.HOST, about="packaging/ /packages/")
     endurance = f"tests/endurance/run --minutes {plan.amount(3, 120)}"
-    inputs = ("build-packages", "released", "client-libraries")
+    inputs = ("build-packages", "released", "client-libraries", "build-tests")
     yield serving("endurance", endurance, needs=inputs, network=Network.HOST, width=2, about="/endurance/ secure-group")
     yield computing("cargo-install", "tests/packages/cargo_install", needs=("build-tests",), about="build.rs .cargo/")
 

@@ -1,23 +1,22 @@
 """Fixtures of the monitoring tests. Run with: .oracles/venv/bin/pytest tests/monitoring"""
+import shlex
 import subprocess
 
 import pytest
-from nodes import Node
-from pykit import ENVIRONMENT, OURS, free_port, wait_for
-from pykit.server import panic_in
+from nodes import HttpNode
+from pykit import ENVIRONMENT, OURS, Group, free_port, kill_all, wait_for
 
 
 @pytest.fixture
 def spawn(tmp_path):
-    """Starts a program in a folder of its own, and ends it after the test."""
+    """Starts another program in a folder of its own, and ends it after the test."""
     processes = []
 
     def spawn_process(*command):
         folder = tmp_path / str(len(processes))
         folder.mkdir()
         with (folder / "output").open("w") as output:
-            # SIGXFSZ stays ignored, so a limit on the size of files acts like a full disk.
-            process = subprocess.Popen(command, cwd=folder, stdout=output, stderr=output, env=ENVIRONMENT, restore_signals=False)
+            process = subprocess.Popen(command, cwd=folder, stdout=output, stderr=output, env=ENVIRONMENT)
         process.folder, process.output = folder, (folder / "output").read_text
         processes.append(process)
         return process
@@ -27,24 +26,37 @@ def spawn(tmp_path):
         process.kill()
         process.wait()
         print(process.output()[-4000:])
-    assert not [panic for process in processes if (panic := panic_in(process.output()))]
 
 
 @pytest.fixture
-def start(spawn):
-    return lambda options="", program=OURS, **more: Node(spawn, program, options, **more)
+def make_node():
+    """Makes nodes that end after the test."""
+    nodes = []
+
+    def make(*words, **settings):
+        nodes.append(HttpNode(*words, **settings))
+        return nodes[-1]
+
+    yield make
+    for node in nodes:
+        print(node.output()[-4000:])
+    kill_all(nodes)
 
 
 @pytest.fixture
-def group(start, request):
+def start(make_node, tmp_path):
+    def start_node(options="", **waiting):
+        port = free_port()
+        return make_node(OURS, tmp_path / f"node-{port}", *shlex.split(options), port=port).start(**waiting)
+
+    return start_node
+
+
+@pytest.fixture
+def group(make_node, tmp_path, request):
     """Three nodes by their names, once all of them find their group ok. A parameter has options for each name."""
-    options = getattr(request, "param", {})
-    ports = {name: (free_port(), free_port()) for name in "abc"}
-    peers = " ".join(f"127.0.0.1:{port}@{group_port}" for port, group_port in ports.values())
-    nodes = {
-        name: start(f"--group-node-name {name} --group-port {group_port} --group-peers {peers} {options.get(name, '')}", port=port)
-        for name, (port, group_port) in ports.items()
-    }
+    own = {name: options.split() for name, options in getattr(request, "param", {}).items()}
+    nodes = {node.name: node for node in Group(tmp_path, own=own, make=make_node).nodes}
     wait_for(lambda: all(node.metrics().get("simurgh_group_state{state=ok}") for node in nodes.values()))
     return nodes
 

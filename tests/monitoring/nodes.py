@@ -2,11 +2,10 @@
 import base64
 import http.client
 import re
-import shlex
 import socket
 
 import redis
-from pykit import free_port, wait_for
+from pykit import Node, free_port
 
 
 def get(port, path, headers=(), user=None, host="127.0.0.1", **tls):
@@ -32,17 +31,21 @@ def series(page):
     return found
 
 
-class Node:
-    def __init__(self, spawn, program, options, until="Ready to accept", port=None):
-        self.port, self.http_port = port or free_port(), free_port()
-        base = f"--bind 127.0.0.1 --port {self.port} --http-port {self.http_port} --threads 2 --save '' --enable-debug-command yes"
-        self.process = spawn(program, *shlex.split(f"{base} {options}"))
-        wait_for(lambda: self.process.poll() is not None or until in self.process.output())
+class HttpNode(Node):
+    def __init__(self, program, folder, *options, **settings):
+        self.http_port = free_port()
+        base = ["--http-port", self.http_port, "--threads", 2, "--enable-debug-command", "yes"]
+        # With SIGXFSZ ignored, a limit on the size of files acts like a full disk.
+        launcher = ["sh", "-c", 'trap "" XFSZ; exec "$0" "$@"']
+        super().__init__(program, folder, *base, *options, launcher=launcher, **settings)
+
+    def start(self, until="Ready to accept", may_fail=True):
+        return super().start(until, may_fail)
 
     def client(self, **options):
         return redis.Redis("127.0.0.1", self.port, socket_timeout=60, retry=None, decode_responses=True, **options)
 
-    def connect(self, port=None):
+    def open_socket(self, port=None):
         return socket.create_connection(("127.0.0.1", port or self.http_port), 60)
 
     def get(self, path, *headers, **options):

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from nodes import Node, get, series
+from nodes import HttpNode, get, series
 from pykit import ORACLES, free_port, wait_for
 
 THREE_GROUPS = dict.fromkeys("abc", "--cluster-enabled yes --cluster-groups 3 --group-timeout-ms 2000")
@@ -13,16 +13,16 @@ def of_cluster(metrics: dict[str, float], prefix: str) -> dict[str, float]:
     return {key.removeprefix(prefix): value for key, value in metrics.items() if key.startswith(prefix)}
 
 
-def ours(node: Node) -> dict[str, float]:
+def ours(node: HttpNode) -> dict[str, float]:
     metrics = node.metrics()
     return of_cluster(metrics, "redis_cluster_") | of_cluster(metrics, "simurgh_cluster_")
 
 
-def test_a_single_node_has_no_metrics_of_a_cluster(start: Callable[..., Node]) -> None:
+def test_a_single_node_has_no_metrics_of_a_cluster(start: Callable[..., HttpNode]) -> None:
     assert ours(start()).keys() == {"enabled", "connections"}
 
 
-def test_a_cluster_has_the_exporters_series_and_values(lone_cluster: Node, spawn: Callable[..., object]) -> None:
+def test_a_cluster_has_the_exporters_series_and_values(lone_cluster: HttpNode, spawn: Callable[..., object]) -> None:
     port, exporter = free_port(), ORACLES / "exporter/usr/bin/prometheus-redis-exporter"
     spawn(exporter, f"-redis.addr=127.0.0.1:{lone_cluster.port}", f"-web.listen-address=127.0.0.1:{port}")
     theirs = of_cluster(series(wait_for(lambda: get(port, "/metrics").text)), "redis_cluster_")
@@ -32,7 +32,7 @@ def test_a_cluster_has_the_exporters_series_and_values(lone_cluster: Node, spawn
 
 
 @pytest.mark.parametrize("group", [THREE_GROUPS], indirect=True)
-def test_the_metrics_follow_moving_slots_and_the_loss_of_a_group(group: dict[str, Node]) -> None:
+def test_the_metrics_follow_moving_slots_and_the_loss_of_a_group(group: dict[str, HttpNode]) -> None:
     source, target, other = group.values()
     wait_for(lambda: all(ours(node)["state"] for node in group.values()))
     before = ours(source)

@@ -16,18 +16,18 @@ LIVE = b"GET /livez HTTP/1.1\r\nHost: localhost\r\n"
 
 
 def exchange(node, *parts):
-    with node.connect() as connection:
+    with node.open_socket() as connection:
         for part in parts:
             connection.sendall(part)
         return connection.makefile("rb").read()
 
 
 def test_the_port_is_off_unless_set_and_on_loopback_by_default(start):
-    assert "serving http" not in start("--http-port 0").process.output()
+    assert "serving http" not in start("--http-port 0").output()
     node = start()
     assert node.get("/livez").text == node.get("/readyz?verbose").text == "ok\n"
-    assert set(re.findall(r"serving http://(.*):", node.process.output())) - {"[::1]"} == {"127.0.0.1"}
-    with node.connect():
+    assert set(re.findall(r"serving http://(.*):", node.output())) - {"[::1]"} == {"127.0.0.1"}
+    with node.open_socket():
         node.process.terminate()
         assert node.process.wait(60) == 0
 
@@ -35,8 +35,8 @@ def test_the_port_is_off_unless_set_and_on_loopback_by_default(start):
 def test_an_unusable_port_stops_the_start(start):
     taken, same = start().http_port, free_port()
     for options in f"--http-port {taken}", f"--port {same} --http-port {same}", "--http-bind ''":
-        process = start(options).process
-        assert process.wait(60) == 1 and "Set http-port to a free port" in process.output()
+        node = start(options)
+        assert node.process.wait(60) == 1 and "Set http-port to a free port" in node.output()
 
 
 def test_pipelined_and_split_requests_are_answered_in_order(start):
@@ -67,7 +67,7 @@ def test_a_bad_request_gets_one_response_and_is_closed(start):
 def test_the_longest_idle_connection_makes_room_for_a_health_check(start):
     node = start()
     with contextlib.ExitStack() as stack:
-        idle = [stack.enter_context(node.connect()) for _ in range(128)]
+        idle = [stack.enter_context(node.open_socket()) for _ in range(128)]
         for connection in idle:
             connection.sendall(LIVE + b"\r\n")
             assert connection.recv(1000).startswith(b"HTTP/1.1 200")
@@ -81,7 +81,7 @@ def test_silent_trickling_and_deaf_connections_make_room_too(start, sent):
     node = start("--http-maxclients 2 --http-timeout 600")
     with contextlib.ExitStack() as stack:
         for _ in range(2):
-            stack.enter_context(node.connect()).sendall(sent)
+            stack.enter_context(node.open_socket()).sendall(sent)
         wait_for(lambda: node.get("/livez").status == 200, seconds=60 if len(sent) > 100 else 0)
 
 
@@ -95,7 +95,7 @@ def test_options_asks_for_health_and_reveals_nothing_else(start):
 
 def test_idle_and_trickling_connections_are_closed(start):
     node = start("--http-timeout 1")
-    with node.connect() as idle, node.connect() as trickling:
+    with node.open_socket() as idle, node.open_socket() as trickling:
         trickling.sendall(b"GET /")
         wait_for(lambda: select.select([trickling], [], [], 0)[0] or trickling.sendall(b"a"))
         assert idle.recv(1) == b""
@@ -114,7 +114,7 @@ def test_metrics_follow_the_acl_and_refusals_are_recorded(start):
     assert {user: node.get("/metrics", user=user).status for user in statuses} == statuses
     logged = [(entry["username"], entry["reason"], entry["context"]) for entry in admin.acl_log()]
     assert logged == [("app", "command", "http"), ("scraper", "auth", "http")]
-    trail = (node.process.folder / "audit").read_text
+    trail = (node.folder / "audit").read_text
     wait_for(lambda: trail().count('"protocol":"http"}') == 2)
     assert [line["user"] for line in map(json.loads, trail().splitlines()) if line["event"] == "denied"] == ["scraper", "app"]
     assert "mistyped" not in trail()
@@ -176,13 +176,13 @@ def test_a_loading_node_is_alive_but_not_ready(start):
     first.client().mset({str(key): 1 for key in range(5000)})
     first.client().shutdown(save=True)
     first.process.wait(60)
-    wait_until_unready(start(f"--dir {first.process.folder} --appendonly no --key-load-delay 50000", until="serving"), "loading")
+    wait_until_unready(start(f"--dir {first.folder} --appendonly no --key-load-delay 50000", until="serving"), "loading")
 
 
 def test_a_node_is_ready_only_for_reads_while_its_disk_is_full(start):
     node = start()
     resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (100_000, resource.RLIM_INFINITY))
-    with node.connect(node.port) as writer:
+    with node.open_socket(node.port) as writer:
         writer.sendall(b"SET key %s\r\n" % (b"v" * 50_000) * 3)
         wait_until_unready(node, "aof", serves_reads=True)
         assert node.client().get("other") is None
@@ -192,7 +192,7 @@ def test_a_node_is_ready_only_for_reads_while_its_disk_is_full(start):
 
 def test_a_node_is_ready_only_for_reads_while_a_failed_save_stops_writes(start):
     node = start("--appendonly no --save '3600 1'")
-    (node.process.folder / "dump.rdb").mkdir()
+    (node.folder / "dump.rdb").mkdir()
     node.client().bgsave()
     wait_until_unready(node, "snapshot", serves_reads=True)
     assert node.client().get("key") is None

@@ -136,7 +136,7 @@ def test_clients_can_neither_break_the_page_nor_add_series_without_limit(start):
 
 def test_a_scrape_is_answered_during_an_endless_script(start):
     node = start()
-    with node.connect(node.port) as runner:
+    with node.open_socket(node.port) as runner:
         runner.sendall(b'EVAL "while true do end" 1 key\r\n')
         wait_for(lambda: node.metrics()["simurgh_scrape_complete"] == 0)
         before, after = node.metrics(), node.metrics()

@@ -27,8 +27,8 @@ def test_a_failing_audit_file_shows_until_it_is_written_again(start):
 
 def test_a_hanging_audit_file_shows_as_queued_bytes(start):
     node = start(AUDITED)
-    (node.process.folder / "audit").unlink()
-    os.mkfifo(node.process.folder / "audit")
+    (node.folder / "audit").unlink()
+    os.mkfifo(node.folder / "audit")
     client = node.client()
     for _ in range(20):
         client.set("k" * 1000, 1)

@@ -32,7 +32,7 @@ def test_time_is_charged_to_the_stage_that_took_it(start):
 
 def test_waits_for_a_key_are_not_sampled_and_sampling_can_be_off(start):
     waiting, off = start(OFTEN), start("--trace-samples-per-second 0")
-    with waiting.connect(waiting.port) as connection:
+    with waiting.open_socket(waiting.port) as connection:
         for _ in range(30):
             connection.sendall(b"BLPOP none 0.05\r\n")
             assert connection.recv(100) == b"*-1\r\n" and off.client().ping()
@@ -126,25 +126,25 @@ def test_a_failing_collector_is_reported_once_and_used_again(start, collector):
     client = node.client()
     wait_for(lambda: client.ping() and len(collector.posts) >= 2)
     collector.status = 200
-    wait_for(lambda: client.ping() and "traces are exported" in node.process.output())
-    assert node.process.output().count("cannot export traces") == 1 and node.metrics()["simurgh_traces_dropped_total"] > 0
+    wait_for(lambda: client.ping() and "traces are exported" in node.output())
+    assert node.output().count("cannot export traces") == 1 and node.metrics()["simurgh_traces_dropped_total"] > 0
 
 
 def test_a_malformed_endpoint_stops_the_start(start, collector):
     address = f"127.0.0.1:{collector.server_port}"
     for url in address, f"https://{address}", f"http://user:secret@{address}", f"'http://{address}/a b'", "http://127.0.0.1:port":
-        process = start(f"--otlp-endpoint {url}").process
-        assert process.wait(60) == 1 and "http://HOST:PORT" in process.output() and "secret" not in process.output()
+        node = start(f"--otlp-endpoint {url}")
+        assert node.process.wait(60) == 1 and "http://HOST:PORT" in node.output() and "secret" not in node.output()
 
 
 def test_every_line_of_a_json_log_is_an_object(start):
     node = start("--log-format json --loglevel debug")
     node.client().eval("redis.log(redis.LOG_WARNING, ARGV[1])", 0, b'a "quoted"\nline \xff')
     node.client().save()
-    failed = start(f"--log-format json --port {node.port}").process
+    failed = start(f"--log-format json --port {node.port}")
     node.process.terminate()
-    assert (node.process.wait(60), failed.wait(60)) == (0, 1)
-    lines = [json.loads(line) for line in (node.process.output() + failed.output()).splitlines()]
+    assert (node.process.wait(60), failed.process.wait(60)) == (0, 1)
+    lines = [json.loads(line) for line in (node.output() + failed.output()).splitlines()]
     assert all(datetime.datetime.fromisoformat(line["timestamp"]) for line in lines)
     assert any(line["level"] == "WARN" and "quoted" in line["fields"]["message"] for line in lines)
     assert lines[-1]["level"] == "ERROR" and str(node.port) in lines[-1]["fields"]["message"]

@@ -2,7 +2,10 @@
 
 import socket
 import ssl
+from collections.abc import Sequence
 from typing import Any, Self
+
+_CLOSED = "the server closed the connection"
 
 
 class ErrorReply(bytes):
@@ -16,10 +19,12 @@ def encode(*words: object) -> bytes:
 
 
 class Connection:
-    """A connection to a port of 127.0.0.1. Replies are bytes, integers, lists, None or an `ErrorReply`."""
+    """Replies are bytes, integers, lists, None or an `ErrorReply`."""
 
-    def __init__(self, port: int, timeout: float | None = 600, tls: ssl.SSLContext | None = None) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout)
+    def __init__(
+        self, port: int, timeout: float | None = 600, tls: ssl.SSLContext | None = None, host: str = "127.0.0.1"
+    ) -> None:
+        self.socket = socket.create_connection((host, port), timeout)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname="localhost")
         self._reader = self.socket.makefile("rb")
@@ -38,8 +43,15 @@ class Connection:
         self.socket.sendall(encode(*words))
         return self.reply()
 
+    def commands(self, requests: Sequence[Sequence[object]]) -> list[Any]:
+        self.socket.sendall(b"".join(encode(*words) for words in requests))
+        return [self.reply() for _ in requests]
+
     def reply(self) -> Any:
+        """A reply that breaks off with its connection does not pass for a shorter one."""
         line = self._reader.readline()
+        if not line.endswith(b"\n"):
+            raise ConnectionResetError(_CLOSED)
         kind, rest = line[:1], line[1:-2]
         match kind:
             case b"+":
@@ -49,10 +61,14 @@ class Connection:
             case b":":
                 return int(rest)
             case b"$":
-                return self._reader.read(int(rest) + 2)[:-2] if int(rest) >= 0 else None
+                return self._bulk(int(rest)) if int(rest) >= 0 else None
             case b"*":
                 return [self.reply() for _ in range(int(rest))] if int(rest) >= 0 else None
-            case b"":
-                raise ConnectionResetError("the server closed the connection")
             case _:
                 raise ValueError(f"not a RESP2 reply: {line!r}")
+
+    def _bulk(self, length: int) -> bytes:
+        data = self._reader.read(length + 2)
+        if len(data) < length + 2:
+            raise ConnectionResetError(_CLOSED)
+        return data[:-2]

@@ -8,8 +8,9 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from .node import panic_in
 from .outcome import Outcome
-from .server import Server, panic_in
+from .server import Server
 
 
 def run_suite(

@@ -1,17 +1,20 @@
 """A panic in a server's log fails the test that has started the server."""
 
 from collections.abc import Callable
-from importlib import import_module
 from pathlib import Path
-from types import SimpleNamespace
+from typing import Any, Self
 
 import pytest
-from pykit import REPOSITORY, Server
-from pykit.server import PANIC, PanicError
+from pykit import Deployment, Group, Node, Server, cluster
+from pykit.node import PANIC, PanicError
+
+
+def printing(log: str) -> list[str]:
+    return ["sh", "-c", f"echo '{log}'; exec sleep 60"]
 
 
 def start(log: str, may_panic: bool = False) -> Server:
-    return Server("stub", launcher=["sh", "-c", f"echo '{log}'; exec sleep 60"], until=log, may_panic=may_panic)
+    return Server("stub", launcher=printing(log), until=log, may_panic=may_panic)
 
 
 @pytest.mark.parametrize("end", [Server.stop, Server.kill, Server.__exit__])
@@ -28,16 +31,35 @@ def test_a_panic_fails_the_clean_up_unless_it_is_expected(end: Callable[[Server]
 def test_a_panic_of_one_node_fails_and_all_nodes_end(
     kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.syspath_prepend(REPOSITORY / "tests" / kind)
-    module = import_module(f"{kind}s")
     logs = iter(["ready", PANIC, "ready"])
-    monkeypatch.setattr(module, "Node", lambda *_: SimpleNamespace(server=start(next(logs))))
+
+    class Stub(Node):
+        def __init__(self, *words: Any, **settings: Any) -> None:
+            self._text = next(logs)
+            super().__init__(*words, **settings, launcher=printing(self._text))
+
+        def start(self, until: str | None = None, may_fail: bool = False) -> Self:
+            return super().start(self._text)
+
+    deployment: Deployment
     if kind == "group":
-        group = module.OurGroup(SimpleNamespace(add_host=lambda: SimpleNamespace(address="stub")), tmp_path)
-        nodes, end = group.nodes, group.end
+        deployment = Group(tmp_path, make=Stub)
     else:
-        cluster = module.Cluster("ours", tmp_path)
-        nodes, end = [cluster.start_node() for _ in range(3)], cluster.__exit__
+        monkeypatch.setattr(cluster, "Node", Stub)
+        deployment = cluster.Cluster("ours", tmp_path)
+        for _ in range(3):
+            deployment.start_node()
     with pytest.raises(PanicError):
-        end()
-    assert all(node.server.has_ended() for node in nodes)
+        deployment.end()
+    assert all(node.has_ended() for node in deployment.nodes)
+
+
+def test_a_panic_fails_the_next_start_and_only_that(tmp_path: Path) -> None:
+    node = Node("stub", tmp_path, port=0, launcher=["sh", "-c", "cat text; exec sleep 60"])
+    (tmp_path / "text").write_text(PANIC)
+    node.start(until=PANIC)
+    (tmp_path / "text").write_text("ready")
+    with pytest.raises(PanicError):
+        node.start(until="ready")
+    node.start(until="ready").kill()
+    assert node.output() == f"{PANIC}ready"

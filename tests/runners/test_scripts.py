@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from pykit import REPOSITORY, Checks
-from pykit.server import PANIC
+from pykit.node import PANIC
 
 CARGO = "".join(f"test {engine}::a ... ok\n" for engine in ["model", "fjall", "rocksdb", "lmdb"])
 CARGO += "test result: ok. 4 passed; 0 failed"

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from pykit.server import PANIC
+from pykit.node import PANIC
 from pykit.suite import run_suite
 from stubs import CLOCK, Attempt, Stubs
 

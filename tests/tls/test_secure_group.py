@@ -10,8 +10,7 @@ from pathlib import Path
 
 import pytest
 import redis
-from pykit import ENVIRONMENT, OURS, REPOSITORY, free_port, wait_for
-from pykit.server import PANIC
+from pykit import ENVIRONMENT, OURS, REPOSITORY, Node, free_port, kill_all, wait_for
 
 PAGE = (REPOSITORY / "docs/operators/secure-group.md").read_text()
 CERTIFICATES, CONFIGURATION, STATUS, APPLICATION = re.findall(r"```\w+\n(.*?)```", PAGE, re.S)
@@ -24,24 +23,20 @@ def connect(port, **options):
     return redis.Redis("localhost", port, decode_responses=True, socket_timeout=60, **options)
 
 
-class Node:
+class Machine(Node):
     """Ports of localhost stand for a machine of the page."""
 
     def __init__(self, name):
-        self.name = name
         self.plain_port, self.tls_port, self.group_port, self.sentinel_port = (free_port() for _ in range(4))
-        self.process = None
+        super().__init__(OURS, Path(name), port=self.tls_port, file="simurgh.conf", bare=True)
 
-    def start(self, configuration):
-        folder = Path(self.name)
-        folder.mkdir()
+    def launch_with(self, configuration):
         for name in "ca.crt", "node.crt", "node.key":
-            shutil.copy(name, folder)
+            shutil.copy(name, self.folder)
         own = configuration.replace("port 6379\n", f"port {self.tls_port}\n")
         own = own.replace("port 26379\n", f"port {self.sentinel_port}\n")
-        (folder / "simurgh.conf").write_text(f"{own}bind 127.0.0.1\ngroup-port {self.group_port}\n")
-        with (folder / "log").open("w") as log:
-            self.process = subprocess.Popen([OURS, "simurgh.conf"], cwd=folder, env=ENVIRONMENT, stdout=log, stderr=log)
+        (self.folder / "simurgh.conf").write_text(f"{own}bind 127.0.0.1\ngroup-port {self.group_port}\n")
+        self.launch()
 
     def group(self):
         return connect(self.tls_port, **TLS, **ADMIN).info("group")
@@ -51,13 +46,9 @@ class Node:
 def nodes(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     subprocess.run(["bash", "-ec", re.sub(r"db\d", "localhost", CERTIFICATES)], check=True)
-    made = [Node(name) for name in ("db1", "db2", "db3")]
+    made = [Machine(name) for name in ("db1", "db2", "db3")]
     yield made
-    started = [node for node in made if node.process]
-    for node in started:
-        node.process.kill()
-        node.process.wait()
-    assert not any(PANIC in Path(node.name, "log").read_text() for node in started)
+    kill_all(made)
 
 
 def eventually(condition, what):
@@ -75,7 +66,7 @@ def test_the_page_works_as_it_stands(nodes):
         configuration = configuration.replace(f"{node.name}:6379", f"localhost:{node.tls_port}@{node.group_port}")
         application = application.replace(f'"{node.name}", 26379', f'"localhost", {node.sentinel_port}')
     for node in nodes:
-        node.start(configuration)
+        node.launch_with(configuration)
     old = primary_of(nodes)
     status = STATUS.replace("db1:6379", f"localhost:{nodes[0].tls_port}").replace("simurgh", '"$0"')
     subprocess.run(["bash", "-ec", status, os.fspath(OURS)], env=ENVIRONMENT, check=True)
@@ -100,7 +91,7 @@ def test_without_tls_replication_each_client_is_told_its_kind_of_port(nodes):
     peers = " ".join(f"localhost:{node.plain_port}@{node.group_port}" for node in nodes)
     configuration = re.sub("group-peers .*", f"group-peers {peers}", CONFIGURATION)
     for node in nodes:
-        node.start(f"{configuration}tls-replication no\nport {node.plain_port}\n")
+        node.launch_with(f"{configuration}tls-replication no\nport {node.plain_port}\n")
     old = primary_of(nodes)
     new, asked = (node for node in nodes if node is not old)
     listeners = {}
@@ -121,7 +112,7 @@ def test_tls_cluster_encrypts_the_group_port_node_by_node(nodes):
     configuration = re.sub("group-peers .*", f"group-peers {peers}", CONFIGURATION)
     first, second, plain = nodes
     for node, choice in (first, "yes"), (second, "yes"), (plain, "no"):
-        node.start(f"{configuration}tls-replication no\nport {node.plain_port}\ntls-cluster {choice}\n")
+        node.launch_with(f"{configuration}tls-replication no\nport {node.plain_port}\ntls-cluster {choice}\n")
     primary_of(nodes)
     context = ssl.create_default_context(cafile="ca.crt")
     address = "localhost", first.group_port
@@ -142,7 +133,7 @@ def test_tls_cluster_encrypts_the_group_port_node_by_node(nodes):
     for node in first, second:
         connect(node.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.3")
     connect(plain.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.2", "tls-cluster", "yes")
-    eventually(lambda: "TLS has failed" in Path(plain.name, "log").read_text(), "the warning")
+    eventually(lambda: "TLS has failed" in plain.output(), "the warning")
     admin = connect(plain.plain_port, **ADMIN)
     eventually(lambda: admin.info("group")["group_state"] == "no-majority", "its isolation")
     admin.config_set("tls-protocols", "TLSv1.3")
@@ -154,7 +145,7 @@ def test_tls_cluster_refuses_a_plain_migration_and_encrypts_its_own(nodes):
     configuration = re.sub("group-peers .*", f"group-peers {peers}", CONFIGURATION)
     cluster = "cluster-enabled yes\ncluster-groups 3\nmasteruser admin\nmasterauth ADMIN_PASSWORD\n"
     for node in nodes:
-        node.start(f"{configuration}tls-replication no\nport {node.plain_port}\n{cluster}")
+        node.launch_with(f"{configuration}tls-replication no\nport {node.plain_port}\n{cluster}")
     # The slot of the key belongs to the first node.
     source, target = (connect(node.plain_port, **ADMIN) for node in nodes[:2])
     eventually(lambda: source.set("b", "secret") and target.info("group")["group_state"] == "ok", "the cluster")
@@ -162,7 +153,7 @@ def test_tls_cluster_refuses_a_plain_migration_and_encrypts_its_own(nodes):
 
     target.config_set("tls-cluster", "yes")
     eventually(lambda: source.execute_command(*migration), "the order")
-    eventually(lambda: "has refused a plain connection" in Path(nodes[0].name, "log").read_text(), "the refusal")
+    eventually(lambda: "has refused a plain connection" in nodes[0].output(), "the refusal")
 
     source.config_set("tls-cluster", "yes")
     eventually(lambda: source.execute_command(*migration), "the second order")

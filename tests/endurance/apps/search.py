@@ -6,6 +6,7 @@ from app import connect, serve
 from redis.commands.search.field import TagField, TextField, VectorField
 from redis.commands.search.index_definition import IndexDefinition, IndexType
 from redis.commands.search.query import Query
+from redis.exceptions import ResponseError
 
 PREFIX = "app:document:"
 DIMENSIONS = 16
@@ -20,7 +21,12 @@ def prepare() -> None:
         TextField("$.text", as_name="text"),
         VectorField("$.vector", "HNSW", vectors, as_name="vector"),
     ]
-    index.create_index(fields, definition=IndexDefinition(prefix=[PREFIX], index_type=IndexType.JSON))
+    try:
+        index.create_index(fields, definition=IndexDefinition(prefix=[PREFIX], index_type=IndexType.JSON))
+    except ResponseError as error:
+        # An earlier attempt has timed out, and has made it nevertheless.
+        if "already exists" not in str(error):
+            raise
 
 
 def write(key: str, text: str) -> None:

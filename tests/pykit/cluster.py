@@ -5,14 +5,16 @@ import itertools
 import re
 import subprocess
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Self
+from typing import Any
 
-from pykit import ORACLES, Connection, ErrorReply, Server, encode, kill_all, program, wait_for
+from .deployment import Deployment
+from .node import Login, Node, kill_all
+from .programs import ORACLES, REDIS, program
+from .waiting import wait_for
 
 SLOTS = 16384
-REDIS, VALKEY = "redis-8.8.0", "valkey-9.1.2"
 _TOOL_SECONDS_MAX = 120
 # Some of redis-py's tests expect nodes at the first two.
 _ports = itertools.count(16379)
@@ -42,69 +44,7 @@ def fields_of(reply: list[Any]) -> dict[str, Any]:
     return {name.decode(): value for name, value in zip(reply[::2], reply[1::2], strict=True)}
 
 
-class Node:
-    """A server that keeps its folder, port and earlier logs when it is started again."""
-
-    def __init__(
-        self, server: str, folder: Path, options: Sequence[object], password: str | None, port: int | None = None
-    ) -> None:
-        self.port = port or next(_ports)
-        self.address = f"127.0.0.1:{self.port}"
-        self._program, self._folder, self._password = program(server), folder / str(self.port), password
-        self._options = [*options, *(["--requirepass", password, "--masterauth", password] if password else [])]
-        self._starts = 0
-        self._folder.mkdir()
-        self.start()
-
-    def __repr__(self) -> str:
-        return self.address
-
-    def start(self) -> None:
-        if self._starts:
-            self.kill()
-            self.server.log.rename(self._folder / f"start-{self._starts}.log")
-        self._starts += 1
-        self.server: Server = Server(self._program, *self._options, folder=self._folder, port=self.port)
-        self.was_killed = False
-
-    def kill(self) -> None:
-        self.server.kill()
-        self.was_killed = True
-
-    def pipeline(self, requests: Iterable[Sequence[object]]) -> list[Any]:
-        """Uses a new connection, since a change of role closes old ones. An error reply is an AssertionError."""
-        login = [("AUTH", self._password)] if self._password else []
-        requests = [*login, *requests]
-        with Connection(self.port, timeout=60) as connection:
-            connection.socket.sendall(b"".join(encode(*words) for words in requests))
-            replies = [connection.reply() for _ in requests]
-        for words, reply in zip(requests, replies, strict=True):
-            assert not isinstance(reply, ErrorReply), f"{self} answers {words} with {reply!r}"
-        return replies[len(login) :]
-
-    def ask(self, *words: object) -> Any:
-        return self.pipeline([words])[0]
-
-    def info(self, *words: object) -> dict[str, str]:
-        """Returns the fields of a reply such as that to INFO."""
-        return dict(line.split(":", 1) for line in self.ask(*words).decode().splitlines() if ":" in line)
-
-    @property
-    def id(self) -> str:
-        return str(self.ask("CLUSTER", "MYID").decode())
-
-    def slot_map(self) -> list[tuple[int, int, int, list[int]]]:
-        """Returns each range's first and last slot, the port of its primary, and those of its replicas."""
-        return sorted(
-            (first, last, primary[1], sorted(replica[1] for replica in replicas))
-            for first, last, primary, *replicas in self.ask("CLUSTER", "SLOTS")
-        )
-
-    def is_primary(self) -> bool:
-        return bool(self.ask("ROLE")[0] == b"master")
-
-
-class Cluster:
+class Cluster(Deployment):
     """`nodes` are those that are expected to be up and to know each other."""
 
     def __init__(
@@ -117,19 +57,20 @@ class Cluster:
         self._options = ["--cluster-enabled", "yes", "--appendonly", "yes", *options]
         if server != "ours":
             self._options += ["--repl-diskless-sync-delay", 0, "--repl-ping-replica-period", 1]
+        if password:
+            self._options += ["--requirepass", password, "--masterauth", password]
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        kill_all(node.server for node in self._started)
+    def end(self) -> None:
+        kill_all(self._started)
 
     def start_node(self) -> Node:
         """Starts an empty node, which has yet to be introduced to the others."""
-        node = Node(self.server, self._folder, self._options, self.password)
+        port = next(_ports)
+        login = Login(self.password) if self.password else None
+        node = Node(program(self.server), self._folder / str(port), *self._options, port=port, login=login)
         self._started.append(node)
         self.nodes.append(node)
-        return node
+        return node.start()
 
     def tool(self, *words: object, status: int = 0, typed: str = "") -> str:
         """Runs `redis-cli --cluster`, and returns what it has printed. `typed` answers its questions."""
@@ -150,19 +91,17 @@ class Cluster:
 
     def settle(self) -> None:
         """Waits until all nodes are well, agree on the map, and list every replica."""
-        wait_for(self._is_settled, "a settled cluster", pause=0.05, passing=(AssertionError, OSError))
+        self.wait_for(self._is_settled, "a settled cluster", pause=0.05)
 
     def _is_settled(self) -> bool:
-        if ended := [node for node in self.nodes if node.server.has_ended()]:
-            raise RuntimeError(f"{ended[0]} has ended:\n{ended[0].server.output()[-2000:]}")
         expected = self.nodes[0].slot_map()
         for node in self.nodes:
-            state = node.info("CLUSTER", "INFO")
+            state = node.fields("CLUSTER", "INFO")
             assert (state["cluster_state"], int(state["cluster_known_nodes"])) == ("ok", len(self.nodes)), (node, state)
             assert (seen := node.slot_map()) == expected, f"{node} has the map {seen}, and not {expected}"
             # redis-cli leaves out the nodes that the one it asks has not heard yet.
             assert not re.search(rb"disconnected|fail", lines := node.ask("CLUSTER", "NODES")), (node, lines)
-            role = node.info("INFO", "replication")
+            role = node.info("replication")
             is_listed = any(node.port in replicas for *_, replicas in expected)
             assert is_listed == (role["role"] == "slave"), f"{node} is a {role['role']} in the map {expected}"
             assert role.get("master_link_status", "up") == "up", f"{node} has no link to its primary"
@@ -170,9 +109,9 @@ class Cluster:
 
     def describe(self) -> None:
         """Prints what each running node sees, and the errors that it has sent. Libraries hide those that they retry."""
-        for node in (node for node in self.nodes if not node.server.has_ended()):
-            state = node.info("CLUSTER", "INFO")["cluster_state"]
-            print(node, state, node.info("INFO", "errorstats"), node.info("INFO", "group"))
+        for node in self.running():
+            state = node.fields("CLUSTER", "INFO")["cluster_state"]
+            print(node, state, node.info("errorstats"), node.info("group"))
 
     def at(self, port: int) -> Node:
         return next(node for node in self._started if node.port == port)
@@ -203,7 +142,22 @@ class Cluster:
         return [replies[index] for index in range(len(requests))]
 
     def count_keys(self) -> int:
-        return sum(node.ask("DBSIZE") for node in self.nodes if node.is_primary())
+        return sum(node.ask("DBSIZE") for node in self.primaries())
+
+
+def form(nodes: Sequence[Node], shares: Sequence[range]) -> None:
+    """Makes a cluster of empty nodes by commands. The first ones get the shares of slots, and the rest follow them."""
+    for node, share in zip(nodes, shares, strict=False):
+        node.order("CLUSTER ADDSLOTSRANGE", share[0], share[-1])
+    for node in nodes[1:]:
+        node.meet(nodes[0])
+    for number, node in enumerate(nodes[len(shares) :]):
+        replicate(node, nodes[number % len(shares)])
+
+
+def replicate(node: Node, primary: Node) -> None:
+    """Waits until the node knows the primary, and makes it a replica."""
+    wait_for(lambda: node.query("CLUSTER REPLICATE", primary.id) == "OK", f"{node} to follow {primary}", pause=0.1)
 
 
 def migrate(source: Node, target: Node, first: int, last: int) -> None:

@@ -1,8 +1,7 @@
-"""Writers and readers that stay with one node, and the record by which they are judged.
+"""Writers and readers that stay with one node.
 
-Writers append unique numbers to a few lists. The reply to RPUSH says where the number stands, so each acknowledgement
-is a fact: this list has this number at this index. So is the last element that a read returns. A fact must hold for
-ever, and a read must show the furthest fact of its list that was known before the read was sent.
+Writers append unique numbers to a few lists, and the reply to RPUSH says where a number stands. A reader asks for a
+list from the furthest index that is known, so a stale answer lacks something.
 """
 
 import contextlib
@@ -13,10 +12,10 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any
 
-from groups import HostConnection, Node
-from pykit import ErrorReply, encode
+from pykit import Connection, ErrorReply, Node, encode
+from pykit.history import Finding, History, Write, lost_writes
 
 _LISTS = 4
 _WRITE_PAUSE, _READ_PAUSE = 0.005, 0.02
@@ -28,80 +27,72 @@ _UNANSWERED_MAX = 400
 Request = tuple[list[tuple[object, ...]], Callable[[Any], None]]
 
 
-class Fact(NamedTuple):
-    position: int
-    number: int
-    key: str
-    node: str
-    time: float
-
-    def holds(self, lists: dict[str, list[int]]) -> bool:
-        return lists[self.key][self.position : self.position + 1] == [self.number]
-
-
 @dataclass
 class Verdict:
     """Each list holds one kind of wrong answer."""
 
-    lost: list[Fact]
+    lost: list[Write]
     stale: list[str]
-    other: list[str]
+    other: list[Finding]
 
 
-class History:
-    """What the clients of one round were told."""
+class Traffic:
+    """The requests of one round, and what the clients were told."""
 
     def __init__(self, name: str) -> None:
-        self.keys = [f"{name}:{number}" for number in range(_LISTS)]
-        self.writes: list[Fact] = []
-        self.reads: list[Fact] = []
+        self.histories = {f"{name}:{number}": History("list") for number in range(_LISTS)}
+        # For each acknowledgement, the name of the node and the time.
+        self.acknowledged: list[tuple[str, float]] = []
+        self.sound_reads = 0
         self._stale: list[str] = []
-        self._refused: set[int] = set()
-        self._furthest: dict[str, Fact] = {}
-        self._numbers, self._turns = itertools.count(), itertools.count()
+        self._keys = list(self.histories)
+        self._furthest = dict.fromkeys(self._keys, 0)
+        self._numbers = itertools.count()
+        self._turns = itertools.count()
         self._lock = threading.Lock()
 
-    def _learn(self, facts: list[Fact], fact: Fact) -> None:
+    def _reach(self, key: str, position: int) -> None:
         with self._lock:
-            facts.append(fact)
-            self._furthest[fact.key] = max(fact, self._furthest.get(fact.key, fact))
+            self._furthest[key] = max(position, self._furthest[key])
 
     def write(self, node: str) -> Request:
         number = next(self._numbers)
-        key = self.keys[number % _LISTS]
+        key = self._keys[number % _LISTS]
+        write = self.histories[key].send(number)
 
         def take(reply: Any) -> None:
             if isinstance(reply, int):
-                self._learn(self.writes, Fact(reply - 1, number, key, node, time.monotonic()))
+                self.acknowledged.append((node, time.monotonic()))
+                write.acknowledge(reply - 1)
+                self._reach(key, reply - 1)
             elif reply.startswith(b"READONLY"):
-                self._refused.add(number)
+                write.refuse()
 
         return [("RPUSH", key, number)], take
 
     def read(self, node: str, with_role: bool) -> Request:
         """Only a primary's answer is judged. Others redirect the read or, `with_role`, say their role beside it."""
-        key = self.keys[next(self._turns) % _LISTS]
-        known = self._furthest.get(key)
-        first = known.position if known else 0
+        key = self._keys[next(self._turns) % _LISTS]
+        first = self._furthest[key]
+        read = self.histories[key].ask()
 
         def take(reply: Any) -> None:
             if isinstance(reply, ErrorReply) or (with_role and reply[0][0] != b"master"):
                 return
             numbers = [int(number) for number in (reply[1] if with_role else reply)]
-            if known and numbers[:1] != [known.number]:
-                self._stale.append(f"{node} shows {numbers[:1]} in place of {known}")
+            if findings := self.histories[key].show(read, numbers, first):
+                self._stale.append(f"{node} shows {numbers[:3]} from index {first} of {key}: {findings[0]}")
             elif numbers:
-                self._learn(self.reads, Fact(first + len(numbers) - 1, numbers[-1], key, node, time.monotonic()))
+                self.sound_reads += 1
+                self._reach(key, first + len(numbers) - 1)
 
         command = ("LRANGE", key, first, -1)
         return [("MULTI",), ("ROLE",), command, ("EXEC",)] if with_role else [command], take
 
     def judge(self, lists: dict[str, list[int]]) -> Verdict:
-        stored = [number for key in self.keys for number in lists[key]]
-        other = [f"read, and later gone: {fact}" for fact in self.reads if not fact.holds(lists)]
-        other += [f"refused, yet stored: {number}" for number in self._refused.intersection(stored)]
-        other += [f"stored twice: {one}" for one, two in itertools.pairwise(sorted(stored)) if one == two]
-        return Verdict([fact for fact in self.writes if not fact.holds(lists)], self._stale, other)
+        """`lists` were read after the clients had stopped."""
+        findings = [it for key, history in self.histories.items() for it in history.show(history.ask(), lists[key])]
+        return Verdict(lost_writes(findings), self._stale, [it for it in findings if it.fault != "Lost"])
 
 
 class Client:
@@ -120,13 +111,13 @@ class Client:
         self._thread.start()
 
     @classmethod
-    def writer(cls, node: Node, history: History) -> "Client":
-        return cls(node, lambda: history.write(node.name), _WRITE_PAUSE, ("CLIENT", "SETNAME", "writer"))
+    def writer(cls, node: Node, traffic: Traffic) -> "Client":
+        return cls(node, lambda: traffic.write(node.name), _WRITE_PAUSE, ("CLIENT", "SETNAME", "writer"))
 
     @classmethod
-    def reader(cls, node: Node, history: History, redirects: bool) -> "Client":
+    def reader(cls, node: Node, traffic: Traffic, redirects: bool) -> "Client":
         greeting = ("CLIENT", "CAPA", "REDIRECT") if redirects else ("CLIENT", "SETNAME", "reader")
-        return cls(node, lambda: history.read(node.name, not redirects), _READ_PAUSE, greeting)
+        return cls(node, lambda: traffic.read(node.name, not redirects), _READ_PAUSE, greeting)
 
     def stop(self) -> None:
         self._stopping.set()
@@ -136,11 +127,12 @@ class Client:
 
     def _run(self) -> None:
         while not self._stopping.wait(_RETRY_PAUSE):
-            with contextlib.suppress(OSError), HostConnection(self._node.address) as connection:
+            with contextlib.suppress(OSError), self._node.connect() as connection:
                 connection.socket.settimeout(None)
+                connection.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 self._converse(connection)
 
-    def _converse(self, connection: HostConnection) -> None:
+    def _converse(self, connection: Connection) -> None:
         unanswered: queue.SimpleQueue[Request | None] = queue.SimpleQueue()
         receiver = threading.Thread(target=self._receive, args=(connection, unanswered), daemon=True)
         receiver.start()
@@ -158,7 +150,7 @@ class Client:
                 connection.socket.shutdown(socket.SHUT_RDWR)
             receiver.join()
 
-    def _receive(self, connection: HostConnection, unanswered: "queue.SimpleQueue[Request | None]") -> None:
+    def _receive(self, connection: Connection, unanswered: "queue.SimpleQueue[Request | None]") -> None:
         try:
             if connection.reply() != b"OK":
                 return

@@ -20,7 +20,7 @@ CUT, DELAY = "blackhole", "table 100"
 _ROUTER = "192.0.2.254"
 _SET_TUNNEL, _PLAIN_IP_PACKETS = 0x400454CA, 0x1001
 # Debian leaves sbin out of a user's path.
-_ENVIRONMENT = os.environ | {"PATH": os.environ["PATH"] + ":/usr/sbin:/sbin"}
+_ENVIRONMENT = os.environ | {"PATH": os.environ.get("PATH", os.defpath) + ":/usr/sbin:/sbin"}
 
 
 def _ip(lines: Iterable[str], launcher: Iterable[str] = ()) -> None:
@@ -34,6 +34,9 @@ class Host:
     address: str
     device: str
     launcher: tuple[str, ...]
+
+
+LOOPBACK = Host("127.0.0.1", "lo", ())
 
 
 class Network:
