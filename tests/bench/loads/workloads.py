@@ -1,12 +1,12 @@
-#!/usr/bin/env python3
 """Server CPU a request on the workloads by which Redis measures itself, as written and with a pipeline of 16.
 
-SUITES is the folder `test-suites` of the PyPI package redis-benchmarks-specification. Needs PyYAML.
+--suites is the folder `test-suites` of the PyPI package redis-benchmarks-specification, and --match a regular
+expression for their names. --real-time counts that in place of CPU, so a ratio below 1 is a higher rate.
 Each workload is shrunk (`specification.py`), and each round runs it on fresh servers. They have processor 0 and
 the load processor 1, unless --unpinned. A replica's CPU counts too. A figure is the median of its rounds.
 A ratio is the first server's CPU divided by that of the best other one. A server that answers errors has no figure.
 The commands that a script calls count as requests.
-The ratios are kept in target/bench/workloads.json. With --again, a run replaces some of them.
+The ratios are kept in target/bench/workloads.json. --again RATIO repeats the workloads that were above that ratio.
 """
 
 import argparse
@@ -27,11 +27,12 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-import specification
-from loads import ALL_PROCESSORS, OUT, PEERS, Subject, cpu_ns_of
 from pykit import Connection, ErrorReply, encode, wait_for
-from specification import MemtierLoad, Request, UnsupportedError, Workload
+
+from . import specification
+from .figures import OUT, draw
+from .specification import MemtierLoad, Request, UnsupportedError, Workload
+from .subject import ALL_PROCESSORS, Subject
 
 AS_WRITTEN, PIPELINED = "as written", "pipeline 16"
 PIPELINE, PRELOAD_PIPELINE = 16, 100
@@ -51,17 +52,6 @@ def ask(server: Subject, *words: object) -> object:
     if isinstance(reply, ErrorReply):
         raise UnsupportedError(reply.decode(errors="replace")[:60])
     return reply
-
-
-def info(server: Subject, section: str, field: str) -> str:
-    found = re.search(rf"^{field}:(\S*)", server.command("INFO", section).decode(), re.MULTILINE)
-    return found[1] if found else ""
-
-
-def cpu_ns_with_children(server: Subject) -> int:
-    """Redis saves in a child, which counts once it has ended."""
-    fields = Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return cpu_ns_of(server) + (int(fields[13]) + int(fields[14])) * 10**9 // os.sysconf("SC_CLK_TCK")
 
 
 @contextmanager
@@ -110,7 +100,7 @@ class Trial:
     def __init__(self, workload: Workload, name: str, options: argparse.Namespace, stack: ExitStack) -> None:
         self.workload, self.options, self.stack = workload, options, stack
         self.server_processors, self.load_processors = [ALL_PROCESSORS] * 2 if options.unpinned else ["0", "1"]
-        self.servers, self.is_ours = [self.start(name)], name == options.servers[0]
+        self.servers = [self.start(name)]
         self.own_commands = 0
         # For each way of running.
         self.costs: dict[str, Cost] = {}
@@ -148,15 +138,15 @@ class Trial:
 
     def connections(self) -> int:
         self.own_commands += 1
-        return int(info(self.servers[0], "stats", "total_connections_received"))
+        return int(self.servers[0].field("stats", "total_connections_received"))
 
     def total(self) -> Cost:
         """All that the servers have done, without the commands by which this class counts."""
         self.own_commands += 1
-        commands = int(info(self.servers[0], "stats", "total_commands_processed")) - self.own_commands
+        commands = int(self.servers[0].field("stats", "total_commands_processed")) - self.own_commands
         if self.options.real_time:
             return Cost(time.monotonic_ns(), commands)
-        return Cost(sum(map(cpu_ns_with_children, self.servers)), commands)
+        return Cost(sum(map(Subject.cpu_ns_with_children, self.servers)), commands)
 
     def preload(self, load: MemtierLoad) -> None:
         """memtier_benchmark notices the end of its thread only once a second, unless a signal wakes it."""
@@ -186,10 +176,10 @@ class Trial:
     def settle(self) -> None:
         """Waits for a save, and until a replica has everything."""
         primary, *replicas = self.servers
-        wait_for(lambda: info(primary, "persistence", "rdb_bgsave_in_progress") == "0", seconds=SECONDS_MAX)
+        wait_for(lambda: primary.field("persistence", "rdb_bgsave_in_progress") == "0", seconds=SECONDS_MAX)
         for replica in replicas:
             ask(replica, "REPLICAOF", "127.0.0.1", primary.port)
-            wait_for(lambda it=replica: info(it, "replication", "master_link_status") == "up", seconds=SECONDS_MAX)
+            wait_for(lambda it=replica: it.field("replication", "master_link_status") == "up", seconds=SECONDS_MAX)
             ask(primary, "SET", "last-write", 1)
             ask(primary, "WAIT", 1, 1000 * SECONDS_MAX)
 
@@ -233,31 +223,19 @@ class Trial:
             earlier, latest = latest, self.total().requests
 
     def errors(self) -> int:
-        return int(info(self.servers[0], "stats", "total_error_replies"))
+        return int(self.servers[0].field("stats", "total_error_replies"))
 
     def take_turn(self, way: str) -> None:
         """Runs the loads once, and adds what they cost."""
         is_slow = way == PIPELINED and self.costs.get(AS_WRITTEN, Cost()).us_each() > SLOW_US
         if self.workload.needs_new_keys:
             ask(self.servers[0], "FLUSHALL", "SYNC")
-        with listening(self.servers[0], self.workload.listeners), self.profiled():
+        with listening(self.servers[0], self.workload.listeners):
             errors = self.errors()
             cost = self.run_loads(PIPELINE if way == PIPELINED else None, 1 if is_slow else sys.maxsize)
         if self.errors() - errors > cost.requests / 100:
             raise UnsupportedError("it answers errors")
         self.costs[way] = self.costs.get(way, Cost()) + cost
-
-    @contextmanager
-    def profiled(self) -> Iterator[None]:
-        if not self.options.profile or not self.is_ours:
-            yield
-            return
-        words = ["perf", "record", "-q", "-o", OUT / f"{self.workload.name}.perf", "-p", self.servers[0].process.pid]
-        with subprocess.Popen([str(word) for word in words]) as perf:
-            try:
-                yield
-            finally:
-                perf.terminate()
 
 
 def measure(workload: Workload, options: argparse.Namespace, failures: dict[str, Exception]) -> dict[str, Trial]:
@@ -275,11 +253,11 @@ def measure(workload: Workload, options: argparse.Namespace, failures: dict[str,
             failures[name] = error
             trials.pop(name, None)
 
-    ways = [] if options.pipelined else [AS_WRITTEN]
+    ways = [AS_WRITTEN]
     ways += [PIPELINED] if workload.may_be_pipelined else []
     turns = 0 if workload.is_full_sync else 1 if workload.is_one_request or workload.is_paced else options.turns
     with ExitStack() as stack:
-        for name in options.servers if ways else []:
+        for name in options.servers:
             with noting_failure(name):
                 trials[name] = Trial(workload, name, options, stack)
         for way, _ in itertools.product(ways, range(turns)):
@@ -312,60 +290,29 @@ def compare(workload: Workload, options: argparse.Namespace, ratios: Ratios) -> 
         print(f"no figure: {workload.name} on {name}: {error}", file=sys.stderr, flush=True)
 
 
-def plot(ratios: Ratios) -> str:
-    """Returns an SVG picture of all ratios in order, on a logarithmic scale."""
-    left, width, top, height, doublings = 50, 660, 50, 300, 3
-
-    def y_of(ratio: float) -> float:
-        return top + height / 2 * (1 - max(-1, min(1, math.log2(ratio) / doublings)))
-
-    parts = ['<rect width="100%" height="100%" fill="white"/>']
-    parts.append(f'<text x="{left}" y="16">Server CPU a request, as a share of the better peer\'s</text>')
-    for ratio in (2.0**power for power in range(-doublings, doublings + 1)):
-        colour = "black" if ratio == 1 else "#ddd"
-        parts.append(f'<path d="M{left} {y_of(ratio)}h{width}" stroke="{colour}"/>')
-        parts.append(f'<text x="{left - 6}" y="{y_of(ratio) + 4}" text-anchor="end">{ratio:g}</text>')
-    for column, ((way, figures), colour) in enumerate(zip(ratios.items(), ["#6a7fdb", "#0b6e4f"], strict=True)):
-        if not figures:
-            continue
-        for place, ratio in enumerate(sorted(figures.values())):
-            x = left + width * (place + 0.5) / len(figures)
-            parts.append(f'<circle cx="{x:.1f}" cy="{y_of(ratio):.1f}" r="2" fill="{colour}"/>')
-        label = f"{way}: {len(figures)} workloads, geometric mean {statistics.geometric_mean(figures.values()):.2f}"
-        parts.append(f'<text x="{left + column * width / 2}" y="36" fill="{colour}">{label}</text>')
-    size = f'width="{left + width + 20}" height="{top + height + 20}"'
-    front = f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="sans-serif" font-size="12">'
-    return "\n".join([front, *parts, "</svg>\n"])
+def draw_ratios(ratios: Ratios) -> None:
+    """All ratios in order, on a logarithmic scale."""
+    lines = {}
+    for way, figures in ratios.items():
+        in_order = enumerate(sorted(figures.values()))
+        lines[f"{way}: {len(figures)} workloads"] = [((at + 0.5) / len(figures), math.log2(it)) for at, it in in_order]
+    up = {float(power): f"{2**power:g}" for power in range(-3, 4)}
+    draw("workloads", "Server CPU a request, as a share of the better peer's", {0: "best", 1: "worst"}, up, lines)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("memtier", type=Path, help="the path of a memtier_benchmark")
-    parser.add_argument("suites", type=Path)
-    parser.add_argument("--servers", type=lambda text: text.split(","), default=["ours:shards=64", *PEERS])
-    parser.add_argument("--match", default="", help="only workloads whose names have this regular expression")
-    parser.add_argument("--every", type=int, default=1, help="only one in so many workloads")
-    parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--turns", type=int, default=3, help="of each server in a round")
-    parser.add_argument("--seconds", type=float, default=0.08, help="of a turn")
-    parser.add_argument("--again", type=float, metavar="RATIO", help="only workloads that were above this ratio")
-    parser.add_argument("--pipelined", action="store_true", help="only with a pipeline of 16")
-    parser.add_argument("--unpinned", action="store_true")
-    parser.add_argument("--real-time", action="store_true", help="in place of CPU, so a ratio below 1 is a higher rate")
-    parser.add_argument("--profile", action="store_true", help="profile the first server with perf, into target/bench")
-    options = parser.parse_args()
-    paths = [path for path in sorted(options.suites.glob("memtier_*.yml")) if re.search(options.match, path.stem)]
+def compare_all(options: argparse.Namespace) -> None:
+    paths = [path for path in sorted(Path(options.suites).glob("memtier_*.yml")) if re.search(options.match, path.stem)]
     if not paths:
         sys.exit(f"{options.suites} has no such workload")
     OUT.mkdir(parents=True, exist_ok=True)
     ratios: Ratios = {AS_WRITTEN: {}, PIPELINED: {}}
-    if options.again is not None:
+    if options.again:
         ratios = json.loads(RATIOS_FILE.read_text())
         above = {name for figures in ratios.values() for name, ratio in figures.items() if ratio > options.again}
         paths = [path for path in paths if specification.name_of(path) in above]
     print("| workload | run | ratio | " + " | ".join(f"{name}, µs" for name in options.servers) + " |")
     print("| --- " * (3 + len(options.servers)) + "|")
-    for path in paths[:: options.every]:
+    for path in paths:
         try:
             compare(specification.read(path), options, ratios)
         except UnsupportedError as error:
@@ -375,8 +322,4 @@ def main() -> None:
         if figures:
             mean, losses = statistics.geometric_mean(figures.values()), sum(it > LOSS for it in figures.values())
             print(f"\n{way}: {len(figures)} workloads, geometric mean {mean:.2f}, {losses} above {LOSS}")
-    (OUT / "workloads.svg").write_text(plot(ratios))
-
-
-if __name__ == "__main__":
-    main()
+    draw_ratios(ratios)

@@ -1,5 +1,5 @@
-// The load of tests/bench/bullmq: adds and completes empty jobs until it is killed.
-import { connection, require } from '../clients/frameworks/work.mjs'
+// The load of `tests/bench/run bullmq`: adds and completes empty jobs until it is killed.
+import { connection, require } from '../../clients/frameworks/work.mjs'
 
 const { Queue, Worker } = require('bullmq')
 const CONCURRENCY = 50
