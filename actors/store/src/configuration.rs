@@ -6,7 +6,7 @@ use crate::news::{News, Topic};
 use simurgh_kernel::lock::Lock;
 use simurgh_protocol::acl::PrefixCounters;
 use simurgh_protocol::command::{Origin, Renames};
-use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
+use simurgh_protocol::config::{BytesOrPercent, Config, ConfigKey, ConfigValues};
 use simurgh_storage::Class;
 use simurgh_storage::eviction::access_policy;
 use simurgh_storage::rdb::dump::Trust;
@@ -29,6 +29,8 @@ pub struct ActiveSettings {
     pub settings: ConfigValues,
     /// The typed form.
     pub config: Config,
+    /// The limit of all clients together; 0 where there is none. Every request asks several times.
+    pub clients_bytes_max: i64,
     /// The prefixes of the users that have `maxmemory`.
     pub prefixes: PrefixCounters,
     /// The timer has counted the existing keys under them.
@@ -37,6 +39,14 @@ pub struct ActiveSettings {
     pub storage: simurgh_storage::HandlerSettings,
     storage_for_primary: simurgh_storage::HandlerSettings,
     storage_for_import: simurgh_storage::HandlerSettings,
+}
+
+fn clients_bytes_max(config: &Config) -> i64 {
+    let bytes = match config.max_memory_clients {
+        BytesOrPercent::Bytes(bytes) => u128::from(bytes),
+        BytesOrPercent::Percent(percent) => u128::from(config.max_memory_bytes) * u128::from(percent) / 100,
+    };
+    i64::try_from(bytes).unwrap_or(i64::MAX)
 }
 
 impl ActiveSettings {
@@ -64,6 +74,7 @@ impl ActiveSettings {
         let storage_for_import = simurgh_storage::HandlerSettings { bulk_max, events: Class::NONE, ..storage.clone() };
         let prefixes = settings.users.prefix_counters();
         Self {
+            clients_bytes_max: clients_bytes_max(&config),
             settings,
             config,
             are_prefixes_counted: Arc::new(prefixes.is_empty().into()),

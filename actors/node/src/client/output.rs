@@ -4,14 +4,13 @@ use crate::client::pushes::Pushes;
 use crate::client::reply_holds::ReplyHolds;
 use crate::client::reply_mode::ReplyMode;
 use crate::client::session::Session;
-use crate::registry::limits::clients_max;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
-use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::secret::{reserve, wipe_spare};
 use simurgh_protocol::shared_bytes::is_worth_moving;
 use simurgh_protocol::{Reply, planted, sometimes};
+use simurgh_store::configuration::ActiveSettings;
 use std::io::{self, IoSlice};
 use std::ops::{Deref, DerefMut};
 use std::pin::Pin;
@@ -72,13 +71,13 @@ impl DerefMut for Output {
 }
 
 /// Pending output at which a client pauses.
-fn output_pause(config: &Config) -> usize {
-    let (limit, clients) = (&config.client_output_buffer_limits.normal, clients_max(config));
+fn output_pause(live: &ActiveSettings) -> usize {
+    let limit = &live.config.client_output_buffer_limits.normal;
     Knob::OutputPause
         .or(OUTPUT_PAUSE)
         .max(limit.hard_bytes as usize)
         .max(limit.soft_bytes as usize)
-        .max(clients as usize)
+        .max(live.clients_bytes_max as usize)
 }
 
 impl Output {
@@ -145,7 +144,7 @@ impl Output {
     #[inline]
     pub fn must_pause(&self, session: &Session) -> bool {
         let waiting = self.waiting();
-        let is_too_much = waiting > Knob::OutputPause.or(OUTPUT_PAUSE) && waiting > output_pause(&session.live.config);
+        let is_too_much = waiting > Knob::OutputPause.or(OUTPUT_PAUSE) && waiting > output_pause(&session.live);
         if is_too_much {
             sometimes!(OutputPause);
         }
@@ -156,8 +155,8 @@ impl Output {
     /// Stops building replies at the length that closes the client, because they will never be sent.
     #[inline]
     pub(crate) fn limit(&mut self, session: &Session) {
-        let config = &session.live.config;
-        let (hard_bytes, of_all) = (config.client_output_buffer_limits.normal.hard_bytes, clients_max(config) as u64);
+        let hard_bytes = session.live.config.client_output_buffer_limits.normal.hard_bytes;
+        let of_all = session.live.clients_bytes_max as u64;
         // The replies to a primary are dropped anyway.
         if (hard_bytes | of_all) == 0 || session.rules.is_relayed {
             return self.buffer.give_up_at(usize::MAX);

@@ -4,7 +4,7 @@ use crate::registry::Clients;
 use crate::registry::line::line;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::time;
-use simurgh_protocol::config::{BytesOrPercent, Config, OutputLimit};
+use simurgh_protocol::config::{Config, OutputLimit};
 use simurgh_protocol::sometimes;
 use simurgh_store::configuration::ActiveSettings;
 use std::sync::atomic::Ordering::Relaxed;
@@ -42,16 +42,6 @@ fn is_exceeded(limit: &OutputLimit, waiting: u64, since: &mut i64, now_ms: i64) 
     }
     let seconds = i64::try_from(limit.soft_seconds).unwrap_or(i64::MAX);
     (now_ms - *since) / 1000 > seconds
-}
-
-/// The limit of all clients together, in bytes; 0 where there is none.
-pub fn clients_max(config: &Config) -> i64 {
-    let bytes = match config.max_memory_clients {
-        BytesOrPercent::Bytes(bytes) => bytes,
-        BytesOrPercent::Percent(0) => 0,
-        BytesOrPercent::Percent(percent) => (u128::from(config.max_memory_bytes) * u128::from(percent) / 100) as u64,
-    };
-    i64::try_from(bytes).unwrap_or(i64::MAX)
 }
 
 impl Clients {
@@ -110,7 +100,7 @@ impl Clients {
 
     /// Called by the timer, because a soft limit can expire, or a limit be lowered, while a client is idle.
     pub fn enforce_limits(&self, live: &ActiveSettings) {
-        let max = clients_max(&live.config);
+        let max = live.clients_bytes_max;
         if max > 0 && self.memory.load(Relaxed) > max {
             self.evict_clients(max);
         }

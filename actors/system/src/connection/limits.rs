@@ -18,7 +18,7 @@ use simurgh_log::Promise;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::output::OUTPUT_UNCOUNTED;
-use simurgh_node::registry::limits::{clients_max, output_limit};
+use simurgh_node::registry::limits::output_limit;
 use simurgh_node::registry::line::line;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::ContainerMemory;
@@ -53,7 +53,7 @@ fn may_send_much(node: &Node, client: &Client) -> bool {
     let exceeded = client.reply.is_stopped() || (limit.hard_bytes > 0 && waiting as u64 > limit.hard_bytes);
     if exceeded {
         client.reply.publish(&client.shared);
-        let of_all = clients_max(&client.live().config) as u64;
+        let of_all = client.live().clients_bytes_max as u64;
         if client.reply.is_stopped() && of_all > 0 && (limit.hard_bytes == 0 || of_all < limit.hard_bytes) {
             node.clients.note_eviction(shared);
         } else {
@@ -96,7 +96,7 @@ pub(crate) fn measure(node: &Node, client: &Client) {
     if shared.close_asap.load(Relaxed) {
         return;
     }
-    let max = clients_max(&client.live().config);
+    let max = client.live().clients_bytes_max;
     // Data commands change nothing but the buffers, and those seldom.
     let buffers = buffers_of(client);
     if max == 0 && buffers.abs_diff(shared.measured_buffers.load(Relaxed)) < COUNTED_STEP / 2 {
@@ -142,7 +142,7 @@ fn keep_within_container(node: &Node, client: &Client, container: ContainerMemor
 
 /// Whether the memory of all clients together has a limit, and so every byte of a client's counts.
 pub(crate) fn counts_all(client: &Client) -> bool {
-    clients_max(&client.live().config) > 0
+    client.live().clients_bytes_max > 0
 }
 
 /// Whether newly received input is within the limits. Requests that are held back count when they run.
