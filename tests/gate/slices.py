@@ -34,12 +34,12 @@ SMALL_SOCKETS = "echo 4096 131072 6291456 > /proc/sys/net/ipv4/tcp_rmem || true"
 ALONE = Lane.SERVERS.width
 
 # Parts of the paths that belong to a subject.
-GROUPS = "/group/ cluster/src/"
+GROUPS = "/group/ actors/log/ cluster/src/"
 SLOTS = "/slots/ /migration/ /cluster/"
-REPLICATION = "/replication/ store/src/stream/"
-FILES = "/persistence/ storage/formats/"
+REPLICATION = "/replication/ actors/log/ store/src/role/"
+FILES = "/persistence/ actors/log/ /log_host.rs storage/formats/"
 ENGINES = "/engine /cold/ /paged/"
-LOCKS = "/queued_lock /shard/ /memory/ /execution/"
+LOCKS = "/queued_lock log/src/log/ /shard/ /memory/ /execution/"
 COMMANDS = "storage/commands/ storage/values/ storage/processor/ storage/src/ protocol/commands/ tests/grammar/"
 RING = "/ring/"
 
@@ -89,7 +89,8 @@ def server(plan: Plan) -> Iterator[Stage]:
 def simulator(plan: Plan) -> Iterator[Stage]:
     # With fewer than about 1,200 seeds, it is luck whether every command and directive is used.
     swarm = f"{SIMULATOR} run --seeds {plan.seeds(1400, 20_000)} --reach-all"
-    yield simulating("simulator", swarm, about="sim/ protocol/ actors/node/ actors/store/ storage/keyspace/")
+    simulated = "sim/ protocol/ actors/node/ actors/store/ actors/log/ storage/keyspace/"
+    yield simulating("simulator", swarm, about=simulated)
     for name, scenario, seeds, about in [
         ("replication", "replication", plan.seeds(25, 10_000), REPLICATION),
         ("group", "group", plan.seeds(88, 40_000), GROUPS),
