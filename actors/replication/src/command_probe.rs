@@ -11,7 +11,7 @@ use simurgh_kernel::net::{Address, NetStream};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
-use simurgh_protocol::acl::DEFAULT_USER;
+use simurgh_protocol::acl::PasswordHash;
 use simurgh_protocol::command::CommandSpec;
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::secret::Secret;
@@ -30,17 +30,16 @@ pub(super) struct ProbeTarget {
     login: Option<Secret>,
 }
 
-/// The login by `masterauth`. Any replica can name a port, so it goes only to one that has these rights here already.
+/// The login by `masterauth`. Any replica can name a port, so it goes only to one that has shown this password or may read it.
 fn login_at(node: &Node, replica: &ClientShared) -> Option<Secret> {
     let live = node.configuration.current();
     let password = live.settings.secret(ConfigKey::MasterAuth)?;
+    let has_shown_it = *replica.shown_password.lock() == Some(PasswordHash::of(&password));
+    let user = replica.with_user_name(|name| live.settings.users.get(name));
+    let may_read_it = user.zip(named("config|get").command).is_some_and(|(user, command)| user.allows_command(command));
     let name = live.config.replication.user.as_deref();
-    let user = live.settings.users.authenticate(name.unwrap_or(DEFAULT_USER), &password)?;
-    let is_replicas_user = replica.with_user_name(|own| own == user.name());
-    let may_read_settings = named("config|get").command.is_some_and(|command| user.allows_command(command));
-    let may_know_password = !user.takes_any_password() || may_read_settings;
     let words: Vec<_> = [&b"AUTH"[..]].into_iter().chain(name).chain([&password[..]]).collect();
-    (is_replicas_user && may_know_password).then(|| Secret::command(&words))
+    (has_shown_it || may_read_it).then(|| Secret::command(&words))
 }
 
 impl ProbeTarget {

@@ -26,7 +26,7 @@ mod tests;
 
 pub use denial::{Denial, DenialReason};
 pub use limits::{UserLimits, UserSeat};
-pub use password::password_digest;
+pub use password::{PasswordHash, password_digest};
 pub use prefix_counter::{PrefixCounter, PrefixCounters};
 pub use readable::ReadableKeys;
 pub use request::AclRequest;

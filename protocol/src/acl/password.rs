@@ -14,9 +14,11 @@ pub fn password_digest(password: &[u8]) -> String {
 
 /// The SHA-256 of a password.
 #[derive(Clone, Copy)]
-pub(super) struct PasswordHash([u8; 32]);
+pub struct PasswordHash([u8; 32]);
 
 impl PasswordHash {
+    /// Hashes a password.
+    #[must_use]
     pub fn of(password: &[u8]) -> Self {
         let hash = Self::digest(password);
         zeroize::zeroize_stack::<DIGEST_STACK_BYTES>();
@@ -30,7 +32,7 @@ impl PasswordHash {
     }
 
     /// Reads 64 lowercase hexadecimal digits.
-    pub fn parse(digits: &[u8]) -> Result<Self, RuleFault> {
+    pub(super) fn parse(digits: &[u8]) -> Result<Self, RuleFault> {
         let value = |digit: u8| match digit {
             b'0'..=b'9' => Ok(digit - b'0'),
             b'a'..=b'f' => Ok(digit - b'a' + 10),
@@ -44,7 +46,7 @@ impl PasswordHash {
         Ok(Self(hash))
     }
 
-    pub fn digits(&self) -> String {
+    pub(super) fn digits(&self) -> String {
         self.0.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 }

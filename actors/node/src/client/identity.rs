@@ -9,8 +9,11 @@ use crate::registry::line::line;
 use simurgh_cluster::group::PeerTicket;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::time;
-use simurgh_protocol::acl::{AclUser, DEFAULT_USER, MEMBER_LOGIN, MEMBER_USER, PEER_LOGIN, PEER_USER, UserSeat};
+use simurgh_protocol::acl::{
+    AclUser, DEFAULT_USER, MEMBER_LOGIN, MEMBER_USER, PEER_LOGIN, PEER_USER, PasswordHash, UserSeat,
+};
 use simurgh_protocol::command::Origin;
+use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{CommandError, Reply};
 use simurgh_store::stats::hot_keys::HotKeySession;
 use simurgh_store::stats::slot_loads::RequestLoad;
@@ -129,6 +132,9 @@ impl Session {
         // Any peer may log in with a password, so the usual login asks nothing more.
         let is_allowed = |user: &&Arc<AclUser>| !user.takes_any_password() || self.admission().allows_login_as(user);
         if let Some(user) = users.authenticate(name, password).filter(is_allowed) {
+            if self.live.settings.secret(ConfigKey::MasterAuth).is_some() {
+                *self.shared.shown_password.lock() = Some(PasswordHash::of(password));
+            }
             return self.sign_in(user.clone(), "password");
         }
         self.node.stats.acl_access_denied_auth.add(1);

@@ -9,7 +9,7 @@ use simurgh_kernel::condition;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::net::PeerAddress;
 use simurgh_kernel::sync::{Notify, oneshot};
-use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
+use simurgh_protocol::acl::{AclUser, DEFAULT_USER, PasswordHash};
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::WatchFlag;
 use simurgh_storage::blocking::Waiter;
@@ -47,6 +47,8 @@ pub struct ClientShared {
     pub inbox: Inbox,
     pub texts: Lock<ClientTexts>,
     pub(super) user: Lock<Option<Arc<AclUser>>>,
+    /// The password of its last login, while `masterauth` is set. That goes only to a replica which has shown it.
+    pub shown_password: Lock<Option<PasswordHash>>,
     pub watched: Lock<Option<WatchFlag>>,
     /// When the client last sent a command, in milliseconds of Unix time.
     pub last_interaction_ms: AtomicI64,
