@@ -98,6 +98,16 @@ impl Clients {
         }
     }
 
+    /// Ends the migrations to this node. On a failing log their replies would wait, and the source with them.
+    pub fn close_migrations(&self) {
+        for shared in self.all().iter().filter(|shared| shared.is_migration.load(Relaxed)) {
+            if !shared.close_asap.load(Relaxed) {
+                tracing::warn!("A migration to this node is given up, because the append-only file cannot be written");
+                shared.kill();
+            }
+        }
+    }
+
     /// Called by the timer, because a soft limit can expire, or a limit be lowered, while a client is idle.
     pub fn enforce_limits(&self, live: &ActiveSettings) {
         let max = live.clients_bytes_max;

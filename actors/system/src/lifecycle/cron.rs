@@ -79,6 +79,9 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
         if is_new_second {
             expiry::round_of_producers(shards).await;
             close_idle(node);
+            if node.store.log.status().refuses {
+                node.clients.close_migrations();
+            }
             state.container.look(node, state.second);
             tidy_scripting(node);
             defrag::begin_if_due(shards);
