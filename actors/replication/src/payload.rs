@@ -34,7 +34,7 @@ impl Payload {
 /// Whether the kernel might kill the process while it loads a snapshot beside its data. An engine keeps both on its disk.
 pub(super) fn lacks_room_for_second_copy(store: &Store) -> bool {
     let Some(container) = store.configuration.current().settings.container else { return false };
-    store.engine.is_none() && store.memory.allocated_bytes().unwrap_or(0) as u64 > container.second_copy_bytes()
+    store.engine.is_none() && store.memory.allocated_bytes().unwrap_or(0) as u64 > container.replication_bytes()
 }
 
 /// Deletes the file of [`PrimaryLink::store_payload`].

@@ -31,6 +31,8 @@ pub struct ActiveSettings {
     pub config: Config,
     /// The limit of all clients together; 0 where there is none. Every request asks several times.
     pub clients_bytes_max: i64,
+    /// That limit, the one of a client's output, or a container bounds a reply.
+    pub limits_replies: bool,
     /// The prefixes of the users that have `maxmemory`.
     pub prefixes: PrefixCounters,
     /// The timer has counted the existing keys under them.
@@ -73,8 +75,11 @@ impl ActiveSettings {
             simurgh_storage::HandlerSettings { bulk_max: bulk_max.max(storage.bulk_max), ..storage.clone() };
         let storage_for_import = simurgh_storage::HandlerSettings { bulk_max, events: Class::NONE, ..storage.clone() };
         let prefixes = settings.users.prefix_counters();
+        let clients_bytes_max = clients_bytes_max(&config);
+        let has_output_limit = config.client_output_buffer_limits.normal.hard_bytes > 0;
         Self {
-            clients_bytes_max: clients_bytes_max(&config),
+            clients_bytes_max,
+            limits_replies: clients_bytes_max > 0 || has_output_limit || settings.container.is_some(),
             settings,
             config,
             are_prefixes_counted: Arc::new(prefixes.is_empty().into()),

@@ -26,21 +26,28 @@ impl ContainerMemory {
         Self { limit_bytes, room_bytes: most_bytes.min(limit_bytes / 4 * 3), most_bytes }
     }
 
-    /// With more memory in use, the kernel may act at any moment. It lies halfway into the allocator's eighth.
+    /// The most that the allocator's pages may take. Holes in them that no key fills count against `maxmemory` beyond this.
+    #[must_use]
+    pub fn page_bytes_max(self) -> u64 {
+        self.most_bytes + self.most_bytes / 10
+    }
+
+    /// With more in the allocator's pages, the kernel may act at any moment.
     #[must_use]
     pub fn brink_bytes(self) -> u64 {
-        self.most_bytes + self.most_bytes / 14
+        self.limit_bytes.saturating_sub(PROCESS_BYTES.max(self.limit_bytes / 32)).max(self.page_bytes_max())
     }
 
-    /// So much fits above the brink. A request or all clients that take less are never blamed for a full container.
+    /// So much fits beside the most data. A request, or all clients, may always take it.
     #[must_use]
-    pub fn trifle_bytes(self) -> u64 {
-        self.limit_bytes / 32
+    pub fn spare_bytes(self) -> u64 {
+        (self.limit_bytes - self.most_bytes) / 3
     }
 
-    /// The most data beside which a replica loads a snapshot. The new data may fill the room, and half of the rest is for buffers.
+    /// What replication may keep beside the data: a stream for a slow replica, or the old data during a full sync. The data may fill the
+    /// room, and half of the rest is for other buffers.
     #[must_use]
-    pub fn second_copy_bytes(self) -> u64 {
+    pub fn replication_bytes(self) -> u64 {
         (self.limit_bytes - self.room_bytes) / 2
     }
 

@@ -225,7 +225,7 @@ impl ConfigValues {
             max_clients: self.number(ConfigKey::MaxClients),
             proto_max_bulk_bytes: self.number(ConfigKey::ProtoMaxBulkLen),
             client_query_buffer_bytes_max: self.number(ConfigKey::ClientQueryBufferLimit),
-            client_output_buffer_limits: self.output_limits(ConfigKey::ClientOutputBufferLimit),
+            client_output_buffer_limits: self.output_limits_in_force(),
             threads: self.number(ConfigKey::Threads),
             shards: self.number(ConfigKey::Shards),
             pinned_processors: parse_cpu_list(&self.text(ConfigKey::ServerCpulist)),
@@ -349,6 +349,17 @@ impl ConfigValues {
     /// The value of a key that is a password, unless it is empty.
     pub fn secret(&self, key: ConfigKey) -> Option<Secret> {
         Some(Secret::from(self.bytes(key))).filter(|secret| !secret.is_empty())
+    }
+
+    /// In a container, the stream that waits for a replica must fit beside the data.
+    fn output_limits_in_force(&self) -> OutputLimits {
+        let mut limits = self.output_limits(ConfigKey::ClientOutputBufferLimit);
+        if let Some(container) = self.container
+            && !(1..container.replication_bytes()).contains(&limits.replica.hard_bytes)
+        {
+            limits.replica.hard_bytes = container.replication_bytes();
+        }
+        limits
     }
 
     /// The value of a key that is a list of words.

@@ -158,3 +158,87 @@ fn unfinished_requests_are_closed_before_they_overfill_the_container() {
     assert!(peak < LIMIT_MEBIBYTES, "a peak of {peak} MiB");
     ask_ok(&mut client, "SET small 1");
 }
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn a_transaction_that_has_filled_the_container_deletes_nothing_afterwards() {
+    let mut site = container(VERSION_2);
+    let mut client = site.start("--threads 2");
+    ask_ok(&mut client, "SETRANGE original 10000000 x");
+    ask_ok(&mut client, "MULTI");
+    for key in 0..40 {
+        ask_ok(&mut client, &format!("COPY original {key}"));
+    }
+    ask_ok(&mut client, "DEL original");
+    assert_has(&ask(&mut client, "EXEC"), "OOM");
+    assert_eq!(ask(&mut client, "EXISTS original"), "1");
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn a_reply_and_the_memory_of_a_script_stay_within_the_container() {
+    let mut site = container(VERSION_2);
+    let mut client = site.start("--threads 2 --script-max-memory 1gb");
+    let of_program = peak_megabytes(&mut client);
+    let script = "local kept = {} for at = 1, 400 do kept[at] = string.rep('x', 1000000) .. at end";
+    assert_has(&ask(&mut client, &["EVAL", script, "0"]), "memory");
+    ask_ok(&mut client, "SCRIPT FLUSH SYNC");
+    wait_until("the memory is free", || info_number(&mut client, "used_memory_rss") < 100 << 20);
+    for _ in 0..100 {
+        ask(&mut client, &["RPUSH", "list", &"v".repeat(10_000)]);
+    }
+    let mut reader = TcpStream::connect(site.address).expect("the server listens");
+    reader
+        .write_all(format!("MULTI\r\n{}EXEC\r\n", "LRANGE list 0 -1\r\n".repeat(400)).as_bytes())
+        .expect("it is open");
+    wait_until("the reader is closed", || info_number(&mut client, "client_output_buffer_limit_disconnections") == 1);
+    let peak = peak_megabytes(&mut client) - of_program;
+    assert!(peak < LIMIT_MEBIBYTES, "a peak of {peak} MiB");
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn a_full_cache_takes_large_values() {
+    let mut site = container(VERSION_2);
+    let mut client = site.start("--threads 2 --maxmemory 1gb --maxmemory-policy allkeys-lru --appendonly no");
+    overfill(&mut client);
+    for key in 0..10 {
+        assert_eq!(ask(&mut client, &["SET", &format!("large:{key}"), &"v".repeat(8_000_000)]), "OK");
+    }
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn the_holes_of_deleted_values_count_and_are_closed() {
+    let mut site = container(VERSION_2);
+    let mut client = site.start("--threads 2 --appendonly no");
+    let of_program = peak_megabytes(&mut client);
+    ask_ok(&mut client, "DEBUG POPULATE 90000 small 2000");
+    ask(&mut client, &["EVAL", "for key = 0, 90000, 2 do redis.call('DEL', 'small:' .. key) end", "0"]);
+    let value = "v".repeat(20_000);
+    let mut taken = 0;
+    wait_until("the room of the deleted values is used", || {
+        while ask(&mut client, &["SET", &format!("large:{taken}"), &value]) == "OK" {
+            taken += 1;
+        }
+        taken > 3800
+    });
+    let peak = peak_megabytes(&mut client) - of_program;
+    assert!(peak < LIMIT_MEBIBYTES, "a peak of {peak} MiB");
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn the_stream_for_a_stalled_replica_stays_within_the_container() {
+    let mut site = container(VERSION_2);
+    let mut client = site.start("--threads 2 --appendonly no --repl-diskless-sync-delay 0");
+    let mut replica = TcpStream::connect(site.address).expect("the server listens");
+    replica.write_all(b"SYNC\r\n").expect("it is open");
+    wait_until("the replica is online", || ask(&mut client, "INFO replication").contains("state=online"));
+    let value = "v".repeat(1_000_000);
+    for _ in 0..100 {
+        assert_eq!(ask(&mut client, &["SET", "key", &value]), "OK");
+    }
+    let bytes = info_number(&mut client, "used_memory");
+    assert!(bytes < 64 << 20, "{bytes} bytes are in use");
+}

@@ -155,14 +155,15 @@ impl Output {
     /// Stops building replies at the length that closes the client, because they will never be sent.
     #[inline]
     pub(crate) fn limit(&mut self, session: &Session) {
-        let hard_bytes = session.live.config.client_output_buffer_limits.normal.hard_bytes;
-        let of_all = session.live.clients_bytes_max as u64;
+        let live = &session.live;
         // The replies to a primary are dropped anyway.
-        if (hard_bytes | of_all) == 0 || session.rules.is_relayed {
+        if !live.limits_replies || session.rules.is_relayed {
             return self.buffer.give_up_at(usize::MAX);
         }
-        let of_all = if session.shared.no_evict.load(Relaxed) { 0 } else { of_all };
-        let bytes = [hard_bytes, of_all].into_iter().filter(|bytes| *bytes > 0).min().unwrap_or(u64::MAX);
+        let hard_bytes = live.config.client_output_buffer_limits.normal.hard_bytes;
+        let of_all = if session.shared.no_evict.load(Relaxed) { 0 } else { live.clients_bytes_max as u64 };
+        let room = live.settings.container.map_or(0, |container| session.node.store.memory.room_in(container) as u64);
+        let bytes = [hard_bytes, of_all, room].into_iter().filter(|bytes| *bytes > 0).min().unwrap_or(u64::MAX);
         let end = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_add(self.sent + OUTPUT_UNCOUNTED);
         self.buffer.give_up_at(end.saturating_sub(self.buffer.attached_bytes()));
     }

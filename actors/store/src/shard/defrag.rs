@@ -33,11 +33,14 @@ fn effort_for(settings: &ConfigValues, used_bytes: u64, wasted_bytes: u64) -> Op
 pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
     let cx = &shards.context;
     let settings = &cx.configuration.current().settings;
-    if !settings.on(ConfigKey::ActiveDefrag) || cx.stats.defrag.is_busy.load(Relaxed) {
+    if !is_wanted(shards) || cx.stats.defrag.is_busy.load(Relaxed) {
         return;
     }
     // The simulator has no allocator, and moves everything all the time.
     let effort = cx.memory.allocator.map_or(Some(10), |allocator| {
+        if cx.memory.counts_holes() {
+            return Some(settings.number::<u64>(ConfigKey::ActiveDefragCycleMax));
+        }
         let figures = (allocator.figures)();
         effort_for(settings, figures.handed_out() as u64, figures.active.saturating_sub(figures.handed_out()) as u64)
     });
@@ -47,14 +50,19 @@ pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
     }
 }
 
+/// In a container, holes would refuse writes or evict keys. So they are closed without `activedefrag` too.
+fn is_wanted(shards: &ShardMailbox) -> bool {
+    let cx = &shards.context;
+    cx.configuration.current().settings.on(ConfigKey::ActiveDefrag) || cx.memory.counts_holes()
+}
+
 async fn walk(shards: Arc<ShardMailbox>, effort: u64) {
     let cx = &shards.context;
     let relocation = Relocation::new(cx.memory.allocator.map_or(|_| true, |allocator| allocator.is_sparse));
     let mut walk = Defragmentation { relocation, cursor: DefragCursor::default(), nanos: 0 };
     cx.stats.defrag.begin(effort, time::monotonic_ns());
     let (mut index, mut owed_ns) = (0, 0);
-    let is_wanted = || !cx.shutdown.is_asked() && cx.configuration.current().settings.on(ConfigKey::ActiveDefrag);
-    while index < cx.layout.shards && is_wanted() {
+    while index < cx.layout.shards && !cx.shutdown.is_asked() && is_wanted(&shards) {
         if shards.ask_steps(index, 1, ShardMessage::Defragment(&mut walk)).await == Progress::Done {
             index += 1;
             walk.cursor = DefragCursor::default();

@@ -21,7 +21,7 @@ use simurgh_node::client::output::OUTPUT_UNCOUNTED;
 use simurgh_node::registry::limits::output_limit;
 use simurgh_node::registry::line::line;
 use simurgh_node::registry::shared::ClientShared;
-use simurgh_protocol::config::ContainerMemory;
+use simurgh_protocol::config::{ContainerMemory, MaxMemoryPolicy};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -121,7 +121,6 @@ fn recount(node: &Node, client: &Client, buffers: u64, max: i64) {
     }
     if let Some(container) = client.live().settings.container
         && memory > before
-        && sum > container.trifle_bytes() as i64
     {
         keep_within_container(node, client, container, sum);
     }
@@ -130,13 +129,18 @@ fn recount(node: &Node, client: &Client, buffers: u64, max: i64) {
 /// Closes the largest clients before their buffers, which take `sum` bytes, make the kernel kill the process.
 #[cold]
 fn keep_within_container(node: &Node, client: &Client, container: ContainerMemory, sum: i64) {
-    let Some(allocated) = node.store.memory.allocated_bytes() else { return };
     // What a request brings is soon in the keyspace and in the log too.
-    let copies =
-        2 * (client.incoming.pending_bytes() + client.incoming.wanted_room() + client.session.transaction_memory());
-    let excess = ((allocated + copies) as u64).saturating_sub(container.brink_bytes());
+    let input = client.incoming.pending_bytes() + client.incoming.wanted_room() + client.session.transaction_memory();
+    let copies = 2 * input as i64;
+    let spare = container.spare_bytes() as i64;
+    let Some(allocator) = node.store.memory.allocator.filter(|_| sum + copies > spare) else { return };
+    let config = &client.live().config;
+    // A cache makes room for the buffers themselves.
+    let evicts = config.max_memory_policy != MaxMemoryPolicy::NoEviction && !config.is_max_memory_implied;
+    let evicted = if evicts { sum.min(spare) } else { 0 };
+    let excess = (allocator.page_bytes)() as i64 + copies - evicted - container.brink_bytes() as i64;
     if excess > 0 {
-        node.clients.evict_clients((sum - excess as i64).max(container.trifle_bytes() as i64));
+        node.clients.evict_clients((sum - excess).max(spare - copies).max(spare / 3));
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::core_count;
 use simurgh_kernel::{process, time};
+use simurgh_log::{BacklogLimits, StreamEvent};
 use simurgh_node::Node;
 use simurgh_protocol::config::{Config, ContainerMemory};
 
@@ -46,6 +47,7 @@ impl ContainerWatch {
         let bytes = settings.config().max_memory_bytes;
         tracing::info!("the container's limit of memory has changed, so the maxmemory in force is {bytes}");
         node.configuration.replace(settings);
+        node.store.log.tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(&node.configuration.current().config)));
     }
 }
 

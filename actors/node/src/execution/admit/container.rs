@@ -1,9 +1,10 @@
 //! Stops a script or a transaction that would make the kernel kill its container.
 //!
-//! Such a request is admitted as a whole, and may then add any amount. Its further writes are refused only at the brink, and only
-//! if it has added much itself. So the small requests beside it stay whole.
+//! Such a request is admitted as a whole, and may then add any amount. It is stopped only at the brink, and only if it has added much
+//! itself. So the small requests beside it stay whole.
 
-use super::{Admission, Verdict, refuse_if};
+use super::{Verdict, refuse_if};
+use crate::client::Client;
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_protocol::config::ContainerMemory;
@@ -12,24 +13,32 @@ use simurgh_storage::Shards;
 const CONTAINER_FULL: &str =
     "OOM command not allowed when its script or transaction has filled the container's memory.";
 
-impl Admission<'_> {
+/// Watches the commands of one script or transaction.
+#[derive(Debug, Default)]
+pub struct ContainerGuard {
+    /// A write was refused. So are all later ones, because they may delete what that write should have copied.
+    is_full: bool,
+}
+
+impl ContainerGuard {
     /// Whether the container has room for a further command of the request that holds `shards`.
     #[inline]
-    pub fn check_container(&self, command: Command, shards: &mut dyn Shards) -> Verdict {
-        let Some(container) = self.session.live.settings.container else { return Ok(()) };
+    pub fn check(&mut self, client: &Client, command: Command, shards: &mut dyn Shards) -> Verdict {
+        let Some(container) = client.live().settings.container else { return Ok(()) };
+        let flags = command.spec().flags;
         // A storage engine has a check of its own.
-        let adds_data =
-            command.spec().flags.contains(CommandFlags::DENYOOM) && self.session.node.store.engine.is_none();
-        refuse_if(adds_data && self.has_filled(container, shards), CONTAINER_FULL)
+        if flags.contains(CommandFlags::DENYOOM) && client.node.store.engine.is_none() {
+            self.is_full |= has_filled(client, container, shards);
+        }
+        refuse_if(self.is_full && !flags.contains(CommandFlags::READONLY), CONTAINER_FULL)
     }
+}
 
-    #[inline(never)]
-    fn has_filled(&self, container: ContainerMemory, shards: &mut dyn Shards) -> bool {
-        let gauge = &self.session.node.store.memory;
-        let held = shards.held() - ShardSet::SCRIPT_LOCK;
-        let data_bytes: usize = held.iter().map(|index| gauge.unpublished_bytes(shards.view(index))).sum();
-        // The commit copies the records into the log's buffer.
-        let added_bytes = (data_bytes + 2 * self.effects.memory()) as u64;
-        added_bytes > container.trifle_bytes() && gauge.used() as u64 + added_bytes > container.brink_bytes()
-    }
+#[inline(never)]
+fn has_filled(client: &Client, container: ContainerMemory, shards: &mut dyn Shards) -> bool {
+    let gauge = &client.node.store.memory;
+    let held = shards.held() - ShardSet::SCRIPT_LOCK;
+    let data_bytes: usize = held.iter().map(|index| gauge.unpublished_bytes(shards.view(index))).sum();
+    // The commit copies the records into the log's buffer.
+    data_bytes + 2 * client.effects.memory() > gauge.room_in(container)
 }

@@ -4,7 +4,7 @@
 //! Checks change no state, so a request may be checked twice. `refusal.rs` counts and answers refusals.
 
 pub(super) mod cases;
-mod container;
+pub mod container;
 pub mod permission;
 pub mod redirect;
 pub(super) mod refusal;

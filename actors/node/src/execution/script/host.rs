@@ -5,6 +5,7 @@
 use crate::client::Client;
 use crate::client::state::ScriptRules;
 use crate::execution::admit::Admission;
+use crate::execution::admit::container::ContainerGuard;
 use crate::execution::admit::permission::note_refusal;
 use crate::execution::admit::scripts::ScriptSlots;
 use crate::execution::script::watchdog::ScriptWatchdog;
@@ -36,6 +37,7 @@ pub(crate) struct ScriptHost<'a> {
     pub(super) shards: &'a mut dyn Shards,
     pub(super) watcher: Rc<ScriptWatchdog>,
     slot: ScriptSlots,
+    container: ContainerGuard,
     /// Commands since the watchdog was last checked.
     calls: u32,
     /// The cycle counter at that check.
@@ -58,7 +60,17 @@ impl<'a> ScriptHost<'a> {
         (client.script.rules, client.script.has_written) = (rules, false);
         let slot = ScriptSlots::new(&client.session, rules, keys);
         let looked_ticks = client.batch.ticks;
-        Self { client, shards, watcher, slot, calls: 0, looked_ticks, has_acted: false, restarts: false }
+        Self {
+            client,
+            shards,
+            watcher,
+            slot,
+            container: ContainerGuard::default(),
+            calls: 0,
+            looked_ticks,
+            has_acted: false,
+            restarts: false,
+        }
     }
 
     /// Finds a script's command. A refusal is counted.
@@ -76,9 +88,8 @@ impl<'a> ScriptHost<'a> {
     /// Admits a script's command. A refusal is counted.
     fn admit(&mut self, command: Command, args: &Args<'_>) -> Result<(), CallError> {
         check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
-        let admission = Admission::of(self.client);
-        let admitted = admission.admit(command, args).and_then(|()| {
-            admission.check_container(command, self.shards)?;
+        let admitted = Admission::of(self.client).admit(command, args).and_then(|()| {
+            self.container.check(self.client, command, self.shards)?;
             self.slot.check(&self.client.session, command, args)
         });
         match admitted {
@@ -181,7 +192,10 @@ impl Host for ScriptHost<'_> {
     }
 
     fn memory_max(&self) -> usize {
-        self.client.live().config.script_memory_max
+        let live = self.client.live();
+        let room =
+            live.settings.container.map_or(usize::MAX, |container| self.client.node.store.memory.room_in(container));
+        live.config.script_memory_max.min(room)
     }
 
     fn find_command(&self, name: &[u8], subcommand: Option<&[u8]>) -> Lookup {
