@@ -2,7 +2,7 @@
 
 use super::fixture::{PAUSE, key_apart_from, resume, start_threaded, wait_for_pause};
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, connect_resp3, read, send_pipeline};
+use simurgh_tests::kit::{ask, connect_resp3, read, send_pipeline, wait_for_info};
 use std::time::Duration;
 
 fn assert_invalidated(cache: &mut TestClient, key: &str) {
@@ -52,4 +52,23 @@ fn a_change_is_broadcast_although_its_pipeline_blocks() {
     ask(&mut cache, &["CLIENT", "TRACKING", "ON", "BCAST"]);
     send_pipeline(&mut writer, &[&["DEL", "key"], &["BLPOP", "key", "0"], &["GET", &other]]);
     assert_invalidated(&mut cache, "key");
+}
+
+#[test]
+fn a_blocked_client_hears_of_earlier_changes_before_its_reply() {
+    let server = start_threaded(&[]);
+    let [mut cache, mut writer] = [(); 2].map(|()| connect_resp3(&server));
+    let keys: Vec<String> = (0..2000).map(|number| number.to_string()).collect();
+    let read_all: Vec<&str> = ["EXISTS"].into_iter().chain(keys.iter().map(String::as_str)).collect();
+    ask(&mut cache, "CLIENT TRACKING ON");
+    ask(&mut cache, &read_all);
+    send_pipeline(&mut cache, &[&["BLPOP", "queue", "0"]]);
+    wait_for_info(&mut writer, "blocked_clients", "1");
+    let mut writes: Vec<[&str; 3]> = keys.iter().map(|key| ["SET", key, "new"]).collect();
+    writes.push(["LPUSH", "queue", "job"]);
+    send_pipeline(&mut writer, &writes.iter().map(|write| &write[..]).collect::<Vec<_>>());
+    for key in &keys {
+        assert_invalidated(&mut cache, key);
+    }
+    assert_eq!(read(&mut cache), "queue job");
 }

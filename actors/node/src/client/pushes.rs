@@ -157,21 +157,38 @@ impl Output {
         self.buffer.buffer().splice(mark..mark, out);
     }
 
+    /// Writes the first `count` pushes of the inbox's life, as far as they still wait. A served command has run after them.
+    pub(crate) fn take_earlier_pushes(&mut self, session: &Session, count: u64) {
+        let later_count = (self.gather_pushes(session) - count) as usize;
+        let later = self.pushes.taken.split_off(self.pushes.taken.len().saturating_sub(later_count));
+        let mut out = std::mem::take(self.buffer.buffer());
+        self.write_gathered(session, &mut out, 0);
+        *self.buffer.buffer() = out;
+        self.pushes.taken = later;
+    }
+
     /// Appends the pushes to `out`, whose first byte will be byte `offset` of the replies.
     fn write_pushes(&mut self, session: &Session, pending: &Pending, out: &mut Vec<u8>, offset: usize) {
-        let mut taken = std::mem::take(&mut self.pushes.taken);
-        if taken.is_empty() {
-            session.shared.inbox.take_pushes(&mut taken);
-        } else {
-            let mut later = Vec::new();
-            session.shared.inbox.take_pushes(&mut later);
-            taken.append(&mut later);
-        }
+        self.gather_pushes(session);
         // An invalidation must not overtake the reply that it outdates.
-        if pending.has_view || pending.blocked.as_ref().is_some_and(KeyWait::has_tracked_reply_due) {
-            self.pushes.taken = taken;
-            return;
+        if !pending.has_view && !pending.blocked.as_ref().is_some_and(KeyWait::has_tracked_reply_due) {
+            self.write_gathered(session, out, offset);
         }
+    }
+
+    /// Moves the pushes from the inbox behind those that were taken before. Returns how many the inbox has ever had.
+    fn gather_pushes(&mut self, session: &Session) -> u64 {
+        if self.pushes.taken.is_empty() {
+            return session.shared.inbox.take_pushes(&mut self.pushes.taken);
+        }
+        let mut later = Vec::new();
+        let count = session.shared.inbox.take_pushes(&mut later);
+        self.pushes.taken.append(&mut later);
+        count
+    }
+
+    fn write_gathered(&mut self, session: &Session, out: &mut Vec<u8>, offset: usize) {
+        let mut taken = std::mem::take(&mut self.pushes.taken);
         let protocol = self.protocol();
         out.reserve(taken.iter().map(Push::len).sum());
         for push in taken.drain(..) {

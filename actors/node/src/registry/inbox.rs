@@ -31,6 +31,8 @@ pub struct ServedCommand {
     pub nanos: u64,
     /// The reply is no error.
     pub succeeded: bool,
+    /// [`Inbox::push_count`] before it ran, while keys are tracked. Those pushes go before its reply.
+    pub earlier_pushes: Option<u64>,
 }
 
 /// A message to a connection.
@@ -80,6 +82,8 @@ struct InboxState {
     pushes: Vec<Push>,
     /// Bytes of pushes not yet taken.
     pushed: usize,
+    /// Pushes that have been taken.
+    taken_count: u64,
     parked: Vec<ParkedMessages>,
     waker: Option<Waker>,
 }
@@ -201,10 +205,18 @@ impl Inbox {
         self.state.lock().waker = Some(waker.clone());
     }
 
-    /// Swaps the queued pushes with the empty `into`, whose capacity is reused.
-    pub fn take_pushes(&self, into: &mut Vec<Push>) {
+    /// The number of pushes that have ever been queued.
+    pub(crate) fn push_count(&self) -> u64 {
+        let state = self.state.lock();
+        state.taken_count + state.pushes.len() as u64
+    }
+
+    /// Swaps the queued pushes with the empty `into`, whose capacity is reused. Returns [`Inbox::push_count`].
+    pub fn take_pushes(&self, into: &mut Vec<Push>) -> u64 {
         let mut state = self.state.lock();
         state.pushed = 0;
+        state.taken_count += state.pushes.len() as u64;
         std::mem::swap(&mut state.pushes, into);
+        state.taken_count
     }
 }

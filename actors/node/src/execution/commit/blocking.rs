@@ -262,6 +262,8 @@ impl Client {
         }
         waiter.turn(WaiterState::Served, WaiterState::Ended);
         leave_queues(&self.node, waiter, &mut shards);
+        let receiver = self.node.observers.tracking.is_active().then(|| self.node.clients.get(waiter.terms.client));
+        let earlier_pushes = receiver.flatten().map(|receiver| receiver.inbox.push_count());
         self.announce(self.reply.len(), waiter.terms.client);
         if waiter.terms.is_tracked {
             waiter.keys.iter().for_each(|key| self.node.observers.track_read(key, waiter.terms.client));
@@ -270,7 +272,7 @@ impl Client {
         if !succeeded {
             self.node.stats.failed_after_wait(waiter.command, reply.bytes());
         }
-        Some(ServedCommand { reply: std::mem::take(reply.buffer()), nanos, succeeded })
+        Some(ServedCommand { reply: std::mem::take(reply.buffer()), nanos, succeeded, earlier_pushes })
     }
 
     /// Takes the reply of the command that another client has run. Its changes have joined the stream up to `position`.
@@ -278,6 +280,9 @@ impl Client {
         let Some(wait) = &self.pending.blocked else { return };
         let is_write = writes(&wait.waiter);
         planted!(UnfinishedWaiter, let is_write = false);
+        if let Some(count) = served.earlier_pushes {
+            self.reply.take_earlier_pushes(&self.session, count);
+        }
         if is_write {
             self.session.durability.logged(position);
         }
