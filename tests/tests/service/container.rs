@@ -211,7 +211,7 @@ fn a_full_cache_takes_large_values() {
 #[ignore = "needs user namespaces"]
 fn the_holes_of_deleted_values_count_and_are_closed() {
     let mut site = container(VERSION_2);
-    let mut client = site.start("--threads 2 --appendonly no");
+    let mut client = site.start("--threads 2 --appendonly no --enable-debug-command yes");
     let of_program = peak_megabytes(&mut client);
     ask_ok(&mut client, "DEBUG POPULATE 90000 small 2000");
     ask(&mut client, &["EVAL", "for key = 0, 90000, 2 do redis.call('DEL', 'small:' .. key) end", "0"]);
