@@ -12,6 +12,7 @@
 //! | `access`, `listening`, `readers` | access control; the bound sockets; the turns of long reads |
 //! | `role` | the way to the owner of the role |
 //! | `peer_pool`, `idle_sockets` | connections to other servers that wait for their next use |
+//! | `cores` | the threads that serve connections |
 //! | `convoy` | keeps wide reads out of the queue of the shards |
 //! | `registry` | connected clients as other threads see and reach them |
 #![forbid(unsafe_code)]
@@ -20,6 +21,7 @@
 pub mod access;
 pub mod client;
 mod convoy;
+pub mod cores;
 pub mod execution;
 pub mod idle_sockets;
 pub mod listening;

@@ -4,6 +4,7 @@ use crate::access::audit::AuditTrail;
 use crate::access::log::AclLog;
 use crate::access::tls::NodeTls;
 use crate::convoy::ConvoyGuard;
+use crate::cores::ServingCores;
 use crate::idle_sockets::IdleSockets;
 use crate::listening::Listening;
 use crate::long_jobs::LongJobs;
@@ -27,9 +28,9 @@ use simurgh_store::shard::hold::ShardLocks;
 use simurgh_store::shard::owed_turns::OwedTurns;
 use simurgh_store::shard::wide_credit::WideCredit;
 use simurgh_store::stats::Stats;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, Once, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 
 /// A node.
 pub struct Node {
@@ -47,12 +48,7 @@ pub struct Node {
     /// The figures of INFO.
     pub stats: Arc<Stats>,
     pub process: NodeProcess,
-    /// The threads that serve connections, once they are started.
-    pub cores: OnceLock<Arc<Vec<Core>>>,
-    /// New connections go to the first so many cores.
-    pub cores_in_use: AtomicUsize,
-    /// `io-backend auto` has asked the cores to start their rings.
-    pub rings_wanted: Once,
+    pub cores: ServingCores,
     pub(crate) shards_per_core: usize,
     pub(crate) wide_credit: WideCredit,
     pub(crate) owed_turns: OwedTurns,
@@ -64,7 +60,7 @@ pub struct Node {
     pub migration_sockets: IdleSockets,
     pub addresses: AddressBook,
     pub readers: Readers,
-    pub long_jobs: LongJobs,
+    pub(crate) long_jobs: LongJobs,
     pub(crate) convoys: ConvoyGuard,
     pub tls: NodeTls,
     pub audit: Option<Arc<AuditTrail>>,
@@ -116,10 +112,8 @@ impl Node {
             long_jobs: LongJobs::new(process.cores),
             convoys: ConvoyGuard::default(),
             shards_per_core: store.layout.shards / process.cores,
-            cores_in_use: process.cores.into(),
+            cores: ServingCores::new(process.cores),
             process,
-            cores: OnceLock::new(),
-            rings_wanted: Once::new(),
             wide_credit: WideCredit::default(),
             owed_turns: OwedTurns::default(),
             debug: store.shards.context.debug.clone(),

@@ -87,7 +87,7 @@ impl Connection {
 
 /// Whether every core has a ring, as a move between cores needs. The first call starts them.
 fn has_rings(node: &Arc<Node>) -> bool {
-    node.rings_wanted.call_once(|| {
+    node.cores.want_rings(|| {
         for index in 0..node.process.cores {
             let stats = node.stats.clone();
             node.core(index).spawn(async move {

@@ -76,7 +76,7 @@ impl Balancer {
     /// Called at each tick of the timer.
     pub fn tick(&mut self, node: &Node, cores: &[Core]) {
         // A socket's bytes in one ring can only move to another ring. `io-backend auto` uses none unless all cores have one.
-        let are_alike = node.rings_wanted.is_completed() || [0, cores.len() as u64].contains(&node.stats.rings.get());
+        let are_alike = node.cores.are_rings_wanted() || [0, cores.len() as u64].contains(&node.stats.rings.get());
         if cores.len() < 2 || !are_alike || time::monotonic_ns() - self.at_ns < ROUND_NS {
             return;
         }
@@ -91,7 +91,7 @@ impl Balancer {
         node.store.log.tell(LogEvent::ProcessorsShort(self.gathering.is_short_of_processors));
         // An operator who has chosen a number of threads gets all of them.
         if node.configuration.current().config.threads == 0 {
-            node.cores_in_use.store(in_use, Relaxed);
+            node.cores.use_first(in_use);
             if loads.iter().skip(in_use).any(|load| *load >= STRAY_LOAD) {
                 gather(node, in_use, cores.len());
             }

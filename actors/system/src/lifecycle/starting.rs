@@ -77,8 +77,8 @@ impl StartingNode {
         }
         pin_cores(&cores, &config);
         let listeners = start("listen", 0)?;
-        // These are the only calls of `set`, so they cannot fail.
-        let _ = node.cores.set(cores.clone());
+        node.cores.note_started(cores.clone());
+        // This is the only call of `set`, so it cannot fail.
         let _ = node.stats.turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
         node.tls.replace(tls);
         let supervisor = &node.store.supervisor;

@@ -22,7 +22,6 @@ use simurgh_store::configuration::ActiveSettings;
 use simurgh_store::news::Topic;
 use simurgh_store::services;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Requests wait for data files of up to this size to load, instead of getting `-LOADING`.
@@ -51,7 +50,7 @@ async fn admit(
     if !is_tls && let Some(refusal) = refusal_of(&live, &address, None) {
         return turn_away(node, &remote, incoming.open().ok(), &refusal).await;
     }
-    let core = *next_core % node.cores_in_use.load(Relaxed);
+    let core = node.cores.for_connection(*next_core);
     let limit = live.config.max_clients as usize;
     let is_spare = node.clients.len() >= limit;
     let spare_seats = if is_spare { spare_seats::count(node) } else { 0 };

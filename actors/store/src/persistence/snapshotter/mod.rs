@@ -247,6 +247,11 @@ impl Snapshots {
 }
 
 impl Quiet<'_> {
+    /// Cancels the running snapshot and checkpoint, and waits until their marks have left the shards.
+    pub async fn until_at_rest(&self, shards: &ShardMailbox) {
+        self.suspend(shards).await;
+    }
+
     /// Cancels the running snapshot and checkpoint, and suspends the shards once they have ended. What is scheduled stays so.
     pub async fn suspend<'s>(&self, shards: &'s ShardMailbox) -> AllShards<'s> {
         loop {

@@ -164,7 +164,7 @@ impl Running {
         }
         store.shutdown.ask();
         // A save point may have begun a snapshot during the pause. Its marks must leave the shards.
-        drop(store.snapshots.quiesce().await.suspend(&store.shards).await);
+        store.snapshots.quiesce().await.until_at_rest(&store.shards).await;
         let aof = self.stop().await.aof;
         store.close_engine().await;
         if aof.is_none() && store.log.status().stage != AofStage::Off {
