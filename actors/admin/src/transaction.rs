@@ -10,7 +10,7 @@ use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::transaction::{Transaction, end_watch};
 use simurgh_node::execution::admit::Admission;
-use simurgh_node::execution::admit::container::ContainerGuard;
+use simurgh_node::execution::admit::container::check_container;
 use simurgh_node::execution::admit::permission::note_refusal;
 use simurgh_node::execution::admit::residence::Residence;
 use simurgh_protocol::command::{Command, Lookup};
@@ -125,10 +125,10 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     client.session.exec_length = Some(transaction.len());
     client.effects.begin_transaction();
     let request = std::mem::take(&mut client.effects.request);
-    let mut container = ContainerGuard::default();
+    client.script.has_filled_container = false;
     for (index, (command, args)) in transaction.commands().enumerate() {
         client.effects.request = transaction.request_buffer(index);
-        match Admission::of(client).admit(command, &args).and_then(|()| container.check(client, command, shards)) {
+        match Admission::of(client).admit(command, &args).and_then(|()| check_container(client, command, shards)) {
             Ok(()) => client.execute(command, &args, None, None, shards),
             Err(error) => {
                 note_refusal(&client.session, Lookup::Found(command), &args, &error);

@@ -35,7 +35,8 @@ fn login_at(node: &Node, replica: &ClientShared) -> Option<Secret> {
     let live = node.configuration.current();
     let password = live.settings.secret(ConfigKey::MasterAuth)?;
     let has_shown_it = *replica.shown_password.lock() == Some(PasswordHash::of(&password));
-    let user = replica.with_user_name(|name| live.settings.users.get(name));
+    let hides_settings = node.configuration.renames.pairs().any(|(name, _)| name.eq_ignore_ascii_case("config"));
+    let user = replica.with_user_name(|name| live.settings.users.get(name)).filter(|_| !hides_settings);
     let may_read_it = user.zip(named("config|get").command).is_some_and(|(user, command)| user.allows_command(command));
     let name = live.config.replication.user.as_deref();
     let words: Vec<_> = [&b"AUTH"[..]].into_iter().chain(name).chain([&password[..]]).collect();

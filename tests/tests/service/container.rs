@@ -166,12 +166,13 @@ fn a_transaction_that_has_filled_the_container_deletes_nothing_afterwards() {
     let mut client = site.start("--threads 2");
     ask_ok(&mut client, "SETRANGE original 10000000 x");
     ask_ok(&mut client, "MULTI");
-    for key in 0..40 {
-        ask_ok(&mut client, &format!("COPY original {key}"));
-    }
+    ask_ok(&mut client, &["EVAL", "for key = 1, 40 do redis.call('COPY', 'original', key) end", "0"]);
     ask_ok(&mut client, "DEL original");
+    ask_ok(&mut client, "SELECT 1");
     assert_has(&ask(&mut client, "EXEC"), "OOM");
-    assert_eq!(ask(&mut client, "EXISTS original"), "1");
+    assert_eq!(ask(&mut client, "DBSIZE"), "0");
+    ask_ok(&mut client, "SELECT 0");
+    assert_eq!(ask(&mut client, &["EVAL", "return redis.call('DEL', 'original')", "0"]), "1");
 }
 
 #[test]

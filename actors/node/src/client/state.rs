@@ -169,6 +169,8 @@ pub struct Served {
 #[derive(Debug, Default)]
 pub struct ScriptState {
     pub rules: ScriptRules,
+    /// The container has refused a write of this script, or of the transaction that is running.
+    pub has_filled_container: bool,
     pub has_written: bool,
     pub errors: ScriptErrors,
     /// Whether the request has to run its script again.

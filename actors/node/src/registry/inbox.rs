@@ -31,7 +31,7 @@ pub struct ServedCommand {
     pub nanos: u64,
     /// The reply is no error.
     pub succeeded: bool,
-    /// [`Inbox::push_count`] before it ran, while keys are tracked. Those pushes go before its reply.
+    /// `Inbox::push_count` before it ran, while keys are tracked. Those pushes go before its reply.
     pub earlier_pushes: Option<u64>,
 }
 
@@ -211,7 +211,7 @@ impl Inbox {
         state.taken_count + state.pushes.len() as u64
     }
 
-    /// Swaps the queued pushes with the empty `into`, whose capacity is reused. Returns [`Inbox::push_count`].
+    /// Swaps the queued pushes with the empty `into`, whose capacity is reused. Returns `Inbox::push_count`.
     pub fn take_pushes(&self, into: &mut Vec<Push>) -> u64 {
         let mut state = self.state.lock();
         state.pushed = 0;

@@ -15,11 +15,12 @@
 //! * While background work holds *transient* memory (`transient.rs`), `rest` cannot rise above its last value without any.
 //! * While a long command runs, or the messages of an eviction are on their way (`delivery_window.rs`), `rest` cannot rise.
 //!
-//! In a container, the holes in the allocator's pages count too, as far as they would not fit beside `maxmemory`.
+//! In a container, the holes in the allocator's pages count too, as far as they would not fit beside `maxmemory` (`holes.rs`).
 //!
 //! The simulator has no allocator. There `rest` is the estimate of transient memory, so the same seed evicts the same keys.
 
 use crate::memory::delivery_window::DeliveryWindow;
+use crate::memory::holes::Holes;
 use crate::memory::large_replies::LargeReplies;
 use crate::memory::reading::MemoryReading;
 use crate::memory::recent_ranks::RecentRanks;
@@ -103,9 +104,7 @@ pub struct Gauge {
     indexes: AtomicUsize,
     /// The memory outside the keyspace at the last reading.
     rest: AtomicI64,
-    /// In a container: the free bytes within the allocator's pages at the last reading, and those of them that count as used.
-    hole_bytes: AtomicUsize,
-    counted_hole_bytes: AtomicUsize,
+    pub holes: Holes,
     /// `rest` at the last reading without transient memory.
     ceiling: AtomicI64,
     pub transient: TransientMemory,
@@ -247,36 +246,29 @@ impl Gauge {
     #[inline]
     pub fn used(&self) -> usize {
         let keyspace = self.keyspace.load(Ordering::Relaxed) as i64;
-        usize::try_from(self.rest.load(Ordering::Relaxed) + keyspace).unwrap_or(0)
-            + self.counted_hole_bytes.load(Ordering::Relaxed)
+        usize::try_from(self.rest.load(Ordering::Relaxed) + keyspace).unwrap_or(0) + self.holes.counted_bytes()
     }
 
     /// Measures the holes that deleted values have left, which the kernel counts against a container.
-    pub(crate) fn read_holes(&self, container: Option<ContainerMemory>, max: usize) {
-        let Some((container, allocator)) = container.zip(self.allocator) else { return self.forget_holes() };
+    pub(crate) fn read_holes(&self, container: Option<ContainerMemory>, max: usize, now_ns: u64) {
+        let Some((container, allocator)) = container.zip(self.allocator) else { return self.holes.forget() };
         // Other threads go on meanwhile, and what they add or free must not pass for a hole.
         let pages_before = (allocator.page_bytes)();
         let allocated = self.allocated_bytes().unwrap_or(0);
         let bytes = pages_before.min((allocator.page_bytes)()).saturating_sub(allocated);
-        let allowed = (container.page_bytes_max() as usize).saturating_sub(max);
-        self.hole_bytes.store(bytes, Ordering::Relaxed);
-        self.counted_hole_bytes.store(bytes.saturating_sub(allowed), Ordering::Relaxed);
+        self.holes.note(bytes, container, max, now_ns);
     }
 
-    fn forget_holes(&self) {
-        self.hole_bytes.store(0, Ordering::Relaxed);
-        self.counted_hole_bytes.store(0, Ordering::Relaxed);
-    }
-
-    /// Whether holes take room that keys could have in the container.
-    pub fn counts_holes(&self) -> bool {
-        self.counted_hole_bytes.load(Ordering::Relaxed) > 0
+    /// Whether writes must wait for holes to be closed under the limit `max`.
+    #[inline]
+    pub fn is_full_of_holes(&self, max: usize) -> bool {
+        let waiting = self.holes.waiting_bytes();
+        waiting > 0 && self.used() + waiting > max
     }
 
     /// What one request may take before the kernel would kill the container.
     pub fn room_in(&self, container: ContainerMemory) -> usize {
-        let uncounted =
-            self.hole_bytes.load(Ordering::Relaxed).saturating_sub(self.counted_hole_bytes.load(Ordering::Relaxed));
+        let uncounted = self.holes.uncounted_bytes();
         (container.brink_bytes() as usize).saturating_sub(self.used() + uncounted).max(container.spare_bytes() as usize)
     }
 
@@ -327,7 +319,7 @@ impl Gauge {
         self.is_primed.store(false, Ordering::Relaxed);
         self.stocks.iter().for_each(|stock| stock.store(Stock::Unknown as u8, Ordering::Relaxed));
         self.ceiling.store(NO_CEILING, Ordering::Relaxed);
-        self.forget_holes();
+        self.holes.forget();
         self.delivery.end();
     }
 

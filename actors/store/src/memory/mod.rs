@@ -2,6 +2,7 @@
 
 pub mod delivery_window;
 pub mod gauge;
+pub mod holes;
 pub mod large_replies;
 pub mod reading;
 pub mod reaper;

@@ -255,7 +255,7 @@ impl Store {
             (0..self.layout.shards).for_each(|index| _ = self.shards.try_ask(index, &mut ShardMessage::PublishSize));
         }
         self.memory.read(&|| self.exempt_memory(), &|| self.shards.has_long_hold(), max, now_ns);
-        self.memory.read_holes(self.configuration.current().settings.container, max);
+        self.memory.read_holes(self.configuration.current().settings.container, max, now_ns);
     }
 
     /// The memory of known size that does not count against `maxmemory`.

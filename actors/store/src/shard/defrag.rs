@@ -38,7 +38,7 @@ pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
     }
     // The simulator has no allocator, and moves everything all the time.
     let effort = cx.memory.allocator.map_or(Some(10), |allocator| {
-        if cx.memory.counts_holes() {
+        if cx.memory.holes.are_too_many() {
             return Some(settings.number::<u64>(ConfigKey::ActiveDefragCycleMax));
         }
         let figures = (allocator.figures)();
@@ -53,7 +53,7 @@ pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
 /// In a container, holes would refuse writes or evict keys. So they are closed without `activedefrag` too.
 fn is_wanted(shards: &ShardMailbox) -> bool {
     let cx = &shards.context;
-    cx.configuration.current().settings.on(ConfigKey::ActiveDefrag) || cx.memory.counts_holes()
+    cx.configuration.current().settings.on(ConfigKey::ActiveDefrag) || cx.memory.holes.are_too_many()
 }
 
 async fn walk(shards: Arc<ShardMailbox>, effort: u64) {

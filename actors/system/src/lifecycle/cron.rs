@@ -76,6 +76,9 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
         if node.observers.tracking.is_active() {
             node.observers.shrink_table(&node.configuration.current().config, b"", NO_CLIENT);
         }
+        if is_new_second || node.store.memory.holes.are_too_many() {
+            defrag::begin_if_due(shards);
+        }
         if is_new_second {
             expiry::round_of_producers(shards).await;
             close_idle(node);
@@ -84,7 +87,6 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
             }
             state.container.look(node, state.second);
             tidy_scripting(node);
-            defrag::begin_if_due(shards);
             node.migration_sockets.close_unused();
         }
     }

@@ -6,32 +6,25 @@
 use super::{Verdict, refuse_if};
 use crate::client::Client;
 use simurgh_protocol::ShardSet;
-use simurgh_protocol::command::{Command, CommandFlags};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits};
 use simurgh_protocol::config::ContainerMemory;
 use simurgh_storage::Shards;
 
 const CONTAINER_FULL: &str =
     "OOM command not allowed when its script or transaction has filled the container's memory.";
 
-/// Watches the commands of one script or transaction.
-#[derive(Debug, Default)]
-pub struct ContainerGuard {
-    /// A write was refused. So are all later ones, because they may delete what that write should have copied.
-    is_full: bool,
-}
-
-impl ContainerGuard {
-    /// Whether the container has room for a further command of the request that holds `shards`.
-    #[inline]
-    pub fn check(&mut self, client: &Client, command: Command, shards: &mut dyn Shards) -> Verdict {
-        let Some(container) = client.live().settings.container else { return Ok(()) };
-        let flags = command.spec().flags;
-        // A storage engine has a check of its own.
-        if flags.contains(CommandFlags::DENYOOM) && client.node.store.engine.is_none() {
-            self.is_full |= has_filled(client, container, shards);
-        }
-        refuse_if(self.is_full && !flags.contains(CommandFlags::READONLY), CONTAINER_FULL)
+/// Whether the container has room for a further command of the request that holds `shards`.
+///
+/// After one refusal all later writes are refused, because they may delete what that write should have copied.
+#[inline]
+pub fn check_container(client: &mut Client, command: Command, shards: &mut dyn Shards) -> Verdict {
+    let Some(container) = client.live().settings.container else { return Ok(()) };
+    // A storage engine has a check of its own.
+    if command.spec().flags.contains(CommandFlags::DENYOOM) && client.node.store.engine.is_none() {
+        let is_full = has_filled(client, container, shards);
+        client.script.has_filled_container |= is_full;
     }
+    refuse_if(client.script.has_filled_container && command.has(CommandTraits::REPLICATED), CONTAINER_FULL)
 }
 
 #[inline(never)]

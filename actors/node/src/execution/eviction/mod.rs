@@ -42,7 +42,9 @@ pub fn make_room(node: &Arc<Node>, live: &ActiveSettings) {
 /// As [`make_room`], for a request that is refused without room.
 #[inline]
 pub(super) fn make_room_for_growth(node: &Arc<Node>, live: &ActiveSettings) -> MemoryHeadroom {
-    find_room(node, live, Search::EveryIdleShard)
+    let room = find_room(node, live, Search::EveryIdleShard);
+    let is_full = node.store.memory.is_full_of_holes(live.config.max_memory_bytes as usize);
+    if is_full && room == MemoryHeadroom::Enough { MemoryHeadroom::None } else { room }
 }
 
 /// Where a pass looks for keys. What the shards have published may be outdated for a moment after `maxmemory` is set.

@@ -5,7 +5,7 @@
 use crate::client::Client;
 use crate::client::state::ScriptRules;
 use crate::execution::admit::Admission;
-use crate::execution::admit::container::ContainerGuard;
+use crate::execution::admit::container::check_container;
 use crate::execution::admit::permission::note_refusal;
 use crate::execution::admit::scripts::ScriptSlots;
 use crate::execution::script::watchdog::ScriptWatchdog;
@@ -37,7 +37,6 @@ pub(crate) struct ScriptHost<'a> {
     pub(super) shards: &'a mut dyn Shards,
     pub(super) watcher: Rc<ScriptWatchdog>,
     slot: ScriptSlots,
-    container: ContainerGuard,
     /// Commands since the watchdog was last checked.
     calls: u32,
     /// The cycle counter at that check.
@@ -59,18 +58,9 @@ impl<'a> ScriptHost<'a> {
     ) -> Self {
         (client.script.rules, client.script.has_written) = (rules, false);
         let slot = ScriptSlots::new(&client.session, rules, keys);
+        client.script.has_filled_container &= client.session.exec_length.is_some();
         let looked_ticks = client.batch.ticks;
-        Self {
-            client,
-            shards,
-            watcher,
-            slot,
-            container: ContainerGuard::default(),
-            calls: 0,
-            looked_ticks,
-            has_acted: false,
-            restarts: false,
-        }
+        Self { client, shards, watcher, slot, calls: 0, looked_ticks, has_acted: false, restarts: false }
     }
 
     /// Finds a script's command. A refusal is counted.
@@ -89,7 +79,7 @@ impl<'a> ScriptHost<'a> {
     fn admit(&mut self, command: Command, args: &Args<'_>) -> Result<(), CallError> {
         check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
         let admitted = Admission::of(self.client).admit(command, args).and_then(|()| {
-            self.container.check(self.client, command, self.shards)?;
+            check_container(self.client, command, self.shards)?;
             self.slot.check(&self.client.session, command, args)
         });
         match admitted {
