@@ -68,6 +68,7 @@ struct WorldState {
     is_healed: bool,
     is_resting: bool,
     are_engines_spared: bool,
+    #[cfg(madsim)]
     allows_outdated_logs: bool,
     losses_ns: Vec<u64>,
     /// The seed of the branch that the timeline has taken, or 0.
