@@ -80,8 +80,10 @@ impl Format {
     }
 }
 
+type StateReader = fn(&[u8]) -> Option<SavedState>;
+
 /// The reader of a `cluster/state` with this byte of version, if such files are no longer written.
-pub(super) fn retired_state_reader(state_version: u8) -> Option<fn(&[u8]) -> Option<SavedState>> {
+pub(super) fn retired_state_reader(state_version: u8) -> Option<StateReader> {
     match state_version {
         1 => Some(first_state::decode_first_state),
         2 => Some(decode::<version3::SavedState, _>),
