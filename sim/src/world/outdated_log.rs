@@ -1,8 +1,9 @@
 //! What the operator does before a start that would refuse an outdated append-only file: choose that file.
 //!
-//! Such a refusal is a finding unless a log of this timeline may really be outdated.
+//! Such a refusal is a finding unless a log of this timeline may really be outdated, or the disk has lost what it had synced.
 
 use super::{Finding, SimWorld};
+use crate::disk::Platter;
 use crate::options::Crash;
 use simurgh_kernel::disk::Disk;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
@@ -22,7 +23,12 @@ impl SimWorld {
 }
 
 /// Follows the advice of each refusal. A snapshot gets the name of a kept one, which the judges know.
-pub(super) async fn choose_log(world: &SimWorld, disk: &dyn Disk, settings: &ConfigValues) -> io::Result<()> {
+pub(super) async fn choose_log(
+    world: &SimWorld,
+    platter: &Platter,
+    disk: &dyn Disk,
+    settings: &ConfigValues,
+) -> io::Result<()> {
     if !settings.on(ConfigKey::AppendOnly) {
         world.allow_outdated_logs();
     }
@@ -30,6 +36,7 @@ pub(super) async fn choose_log(world: &SimWorld, disk: &dyn Disk, settings: &Con
         let choice = check_choice(disk, settings).await;
         if let Err(refusal @ (RecoveryError::TwoDataSets { .. } | RecoveryError::GivenUp { .. })) = &choice
             && !world.may_have_outdated_log()
+            && !platter.is_betrayed()
         {
             world.find(Finding::Broken, format!("the log was always on, and a start refuses: {refusal}"));
         }

@@ -91,7 +91,7 @@ impl SimWorld {
         let random = SeededRandom::of(self.options.seed, &format!("engine at {}", time::monotonic_ns()));
         let faults = Arc::new(Mutex::new(EngineFaults { reads_one_in: 0, batches_one_in: 0, random }));
         let open_engine = engine::disk::opener(place.platter.clone(), faults.clone());
-        super::outdated_log::choose_log(&self, disk.as_ref(), &settings).await?;
+        super::outdated_log::choose_log(&self, &place.platter, disk.as_ref(), &settings).await?;
         let options =
             NodeOptions { settings, config_file: None, disk, allocator: None, configure_log: None, open_engine };
         let running = simurgh_system::start_node(options).await.map_err(|error| io::Error::other(error.to_string()))?;
