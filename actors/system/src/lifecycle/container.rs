@@ -8,6 +8,8 @@ use simurgh_protocol::config::{Config, ContainerMemory};
 
 /// A look reads several files, and a limit seldom changes.
 const LOOK_SECONDS: u64 = 10;
+/// The timer's rounds in a second while holes are being closed.
+const DEFRAG_HZ: u64 = 200;
 
 /// The memory of this process's container, if that has a limit.
 #[must_use]
@@ -59,4 +61,9 @@ pub(super) fn return_pages_near_limit(node: &Node) {
     {
         (allocator.purge)();
     }
+}
+
+/// Defragmentation frees pages so fast that they would overfill the container between two usual rounds of the timer.
+pub(super) fn least_hz(node: &Node) -> u64 {
+    if node.store.memory.holes.are_too_many() { DEFRAG_HZ } else { 0 }
 }

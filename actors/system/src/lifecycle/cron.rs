@@ -1,7 +1,7 @@
 //! The timer task: expires keys in bounded steps, closes idle clients, enforces limits across clients, and balances the cores.
 
 use crate::lifecycle::balance::Balancer;
-use crate::lifecycle::container::{ContainerWatch, return_pages_near_limit};
+use crate::lifecycle::container::{ContainerWatch, least_hz, return_pages_near_limit};
 use crate::lifecycle::idle::close_idle;
 use crate::lifecycle::page_size::PageSize;
 use simurgh_admin::import;
@@ -42,7 +42,7 @@ pub(super) async fn run(node: Arc<Node>) {
 }
 
 async fn round(node: &Arc<Node>, state: &mut CronState) {
-    let hz = u64::from(node.configuration.current().config.hz.max(1));
+    let hz = u64::from(node.configuration.current().config.hz.max(1)).max(least_hz(node));
     let idleness = node.store.idleness();
     idleness.pause(Duration::from_micros(1_000_000 / hz)).await;
     idleness.note_round();
