@@ -108,7 +108,7 @@ const SECTIONS: &[Section] = &[
     section("Latencystats", false, counts::latencystats),
     section("Cluster", true, server::cluster),
     section("Keyspace", true, data::keyspace).needs(CensusDetail::Databases),
-    section("Keysizes", true, data::keysizes).needs(CensusDetail::Databases),
+    section("Keysizes", true, data::keysizes).needs(CensusDetail::Sizes),
     section("Hotkeys", false, server::hot_keys),
     section("TLS", false, access::tls),
     section("Users", false, access::users),

@@ -274,7 +274,9 @@ impl<'a> Recount<'a> {
         self.compare_expiries()?;
         self.compare_index(&database.inner_expiries.fields, &self.field_expiries, Figure::FieldExpiries)?;
         self.require(database.inner_expiries.newest_streams == self.newest_streams, Figure::NewestStreams)?;
-        self.require(*database.sizes().unwrap_or(&KeySizes::default()) == self.sizes, Figure::KeySizes)?;
+        let mut sizes = KeySizes::default();
+        database.sizes().add_to(&mut sizes);
+        self.require(sizes == self.sizes, Figure::KeySizes)?;
         let prefixes = database.prefix_sizes.as_ref();
         self.require(prefixes.is_none_or(|sizes| sizes.equals(&self.prefix_bytes)), Figure::PrefixBytes)?;
         self.require(

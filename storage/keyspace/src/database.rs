@@ -7,7 +7,7 @@
 //! | `InnerExpiries` | the hashes and streams in which something expires |
 //! | `SnapshotState` | which entries a snapshot still wants |
 //! | `SeriesLabels` | the labels of time series |
-//! | `KeySizes`, `PrefixSizes` | the sizes of values, and the memory of users |
+//! | `PartSizes`, `PrefixSizes` | the sizes of values, and the memory of users |
 //! | `ColdKeys` | what is known of the keys in a storage engine |
 //! | `Feed` | the changes for search indexes |
 //!
@@ -20,7 +20,7 @@ use crate::expiry_index::{ExpiryItem, ITEM_BYTES};
 use crate::feed::Feed;
 use crate::inner_expiries::InnerExpiries;
 use crate::key_expiries::KeyExpiries;
-use crate::key_sizes::{Bin, KeySizes, bin_of};
+use crate::key_sizes::{Bin, PartSizes, bin_of};
 use crate::labels::{SeriesLabels, labels_of};
 use crate::prefix_sizes::PrefixSizes;
 use crate::recently_evicted::RecentlyEvicted;
@@ -40,6 +40,9 @@ use std::sync::Arc;
 /// A sparse database gets a table for every slot when it outgrows this many keys.
 const SPARSE_KEYS_MAX: usize = 128;
 
+/// That happens earlier if it has a key for this many slots, because the tables then take little beside the keys.
+const SLOTS_PER_KEY: usize = 4;
+
 /// A slot with this many keys is split.
 const SLOT_KEYS_MAX: usize = 1 << 15;
 
@@ -51,8 +54,8 @@ pub struct Database {
     pub(crate) expiries: KeyExpiries,
     pub inner_expiries: InnerExpiries,
     pub(crate) snapshot: SnapshotState,
-    /// How many values are how large; none until the first key comes.
-    sizes: Option<Box<KeySizes>>,
+    /// How many values are how large.
+    sizes: PartSizes,
     pub bytes: usize,
     /// None unless a user has a limit of memory.
     pub(crate) prefix_sizes: Option<Box<PrefixSizes>>,
@@ -147,17 +150,15 @@ impl Database {
 
     /// How many of the values in memory are how large.
     #[must_use]
-    pub fn sizes(&self) -> Option<&KeySizes> {
-        self.sizes.as_deref()
+    pub fn sizes(&self) -> &PartSizes {
+        &self.sizes
     }
 
     /// A value has changed its size, has come or has gone.
     #[inline]
     pub(crate) fn recount(&mut self, before: Option<Bin>, after: Option<Bin>) {
         if before != after {
-            let sizes = self.sizes.get_or_insert_default();
-            sizes.subtract(before);
-            sizes.add(after);
+            self.sizes.change(before, after);
         }
     }
 
@@ -165,8 +166,7 @@ impl Database {
     #[must_use]
     pub fn bytes(&self) -> usize {
         let slots = self.entries.tables.bytes() + self.expiries.by_table.len() * size_of::<u32>();
-        let sizes = self.sizes.as_ref().map_or(0, |_| size_of::<KeySizes>());
-        self.content_bytes() + sizes + slots
+        self.content_bytes() + self.sizes.bytes() + slots
     }
 
     /// The part of [`Database::bytes`] that removing all keys gives back.
@@ -208,8 +208,12 @@ impl Database {
     #[cold]
     fn grow_tables(&mut self) {
         let slots = self.entries.slots.len();
-        self.entries.groups.resize(slots.div_ceil(GROUP), 0);
-        if self.begins_sparse && self.entries.len < Knob::SparseKeys.or(SPARSE_KEYS_MAX) {
+        if self.entries.groups.is_empty() {
+            self.entries.groups = vec![0; slots.div_ceil(GROUP)];
+        }
+        if !self.begins_sparse {
+            self.sizes.make_whole();
+        } else if self.entries.len < Knob::SparseKeys.or(SPARSE_KEYS_MAX.min(slots / SLOTS_PER_KEY)) {
             return;
         }
         self.entries.tables.make_dense(slots, SlotTable::default);

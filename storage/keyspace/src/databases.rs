@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Databases beyond Redis's default number begin sparse (`tables.rs`): where there are many, most are small.
-pub const DENSE: usize = 16;
+/// The databases from this number on begin sparse (`tables.rs`). Most users have only database 0, and where there are many, most are small.
+pub const DENSE: usize = 1;
 
 /// The databases.
 #[derive(Debug)]

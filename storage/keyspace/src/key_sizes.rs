@@ -14,6 +14,9 @@ const BINS: usize = 42;
 /// The types, as their fields in INFO are named.
 const TYPES: [&str; 5] = ["strings_sizes", "lists_items", "sets_items", "zsets_items", "hashes_items"];
 
+/// A database counts in place while it has values in at most this many bins.
+const FEW_BINS: usize = 8;
+
 /// The number of a type in [`TYPES`], and of a bin.
 pub(crate) type Bin = (u8, u8);
 
@@ -61,13 +64,13 @@ impl KeySizes {
 
     /// A value has gone, which had been counted.
     #[inline]
-    pub(crate) fn subtract(&mut self, bin: Option<Bin>) {
+    fn subtract(&mut self, bin: Option<Bin>) {
         if let Some((kind, bin)) = bin {
             self.0[usize::from(kind)][usize::from(bin)] -= 1;
         }
     }
 
-    /// Changes the count of a bin that a storage engine has named, if there is such a bin.
+    /// Changes the count of a bin, if there is such a bin. A storage engine may name any.
     pub(crate) fn adjust(&mut self, (kind, bin): Bin, values: i64) {
         if let Some(count) = self.0.get_mut(usize::from(kind)).and_then(|bins| bins.get_mut(usize::from(bin))) {
             *count = count.saturating_add_signed(values);
@@ -97,6 +100,72 @@ impl KeySizes {
     }
 }
 
+/// The histogram of one shard's part of a database. A whole one is larger than the keys of a small part, so it comes when it is needed.
+#[derive(Debug, Default)]
+pub struct PartSizes {
+    whole: Option<Box<KeySizes>>,
+    /// The counts until there is a whole histogram. A place with a count of 0 is free.
+    few: [(Bin, u8); FEW_BINS],
+}
+
+impl PartSizes {
+    /// A value has changed its bin, has come or has gone.
+    #[inline]
+    pub(crate) fn change(&mut self, before: Option<Bin>, after: Option<Bin>) {
+        let Some(whole) = &mut self.whole else { return self.change_few(before, after) };
+        whole.subtract(before);
+        whole.add(after);
+    }
+
+    #[cold]
+    fn change_few(&mut self, before: Option<Bin>, after: Option<Bin>) {
+        if let Some(bin) = before {
+            let place = self.place_of(bin).expect("the value was counted");
+            self.few[place].1 -= 1;
+        }
+        let Some(bin) = after else { return };
+        let place = self.place_of(bin).or_else(|| self.few.iter().position(|(_, count)| *count == 0));
+        match place.filter(|place| self.few[*place].1 < u8::MAX) {
+            Some(place) => self.few[place] = (bin, self.few[place].1 + 1),
+            None => self.make_whole().add(after),
+        }
+    }
+
+    fn place_of(&self, bin: Bin) -> Option<usize> {
+        self.few.iter().position(|(own, count)| *own == bin && *count > 0)
+    }
+
+    /// Counts in a whole histogram from now on, which takes no search.
+    pub(crate) fn make_whole(&mut self) -> &mut KeySizes {
+        let whole = self.whole.get_or_insert_default();
+        for (bin, count) in std::mem::take(&mut self.few) {
+            whole.adjust(bin, count.into());
+        }
+        whole
+    }
+
+    /// Bytes of the whole histogram, if there is one.
+    pub(crate) fn bytes(&self) -> usize {
+        self.whole.as_ref().map_or(0, |_| size_of::<KeySizes>())
+    }
+
+    /// The number of values in all bins.
+    pub fn total(&self) -> u64 {
+        let few: u64 = self.few.iter().map(|(_, count)| u64::from(*count)).sum();
+        few + self.whole.as_deref().map_or(0, KeySizes::total)
+    }
+
+    /// Adds these counts to `sum`.
+    pub fn add_to(&self, sum: &mut KeySizes) {
+        if let Some(whole) = &self.whole {
+            return sum.merge(whole);
+        }
+        for (bin, count) in self.few.iter().filter(|(_, count)| *count > 0) {
+            sum.adjust(*bin, i64::from(*count));
+        }
+    }
+}
+
 /// The least size of a bin, in the units of Redis.
 fn label(bin: usize) -> String {
     let Some(power) = bin.checked_sub(1) else { return "0".to_owned() };
@@ -112,5 +181,24 @@ mod tests {
     fn bins_are_named_as_redis_names_them() {
         let names: Vec<String> = [0, 1, 2, 10, 11, 20, 21, 31, 41].map(label).into();
         assert_eq!(names, ["0", "1", "2", "512", "1K", "512K", "1M", "1G", "1T"]);
+    }
+
+    #[test]
+    fn a_part_counts_alike_before_and_after_it_needs_a_whole_histogram() {
+        for (bins, whole_from) in [(1, 256), (FEW_BINS + 1, FEW_BINS + 1)] {
+            let mut part = PartSizes::default();
+            let mut expected = KeySizes::default();
+            for count in 1..=300 {
+                let bin = Some((1, (count % bins) as u8));
+                part.change(None, bin);
+                part.change(bin, None);
+                part.change(None, bin);
+                expected.add(bin);
+                let mut sum = KeySizes::default();
+                part.add_to(&mut sum);
+                assert_eq!((&sum, part.total()), (&expected, count as u64));
+                assert_eq!(part.bytes() > 0, count >= whole_from, "{count} values in {bins} bins");
+            }
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! How much memory and address space the server takes.
 
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, run_background_job, start};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, run_background_job, start};
 use simurgh_tests::server::{Program, Server};
 
 fn start_within(mebibytes: u64) -> anyhow::Result<Server> {
@@ -49,4 +49,19 @@ fn a_compressed_list_is_smaller_and_reads_the_same_after_a_reload() {
     });
     assert_eq!(figures[0].0, figures[1].0);
     assert!(figures[1].1 < figures[0].1 / 4, "{figures:?}");
+}
+
+#[test]
+fn small_databases_take_little_memory_in_many_shards() {
+    let server = start(&["--threads", "16", "--appendonly", "no", "--enable-debug-command", "yes"]);
+    let mut client = connect(&server);
+    let empty = info_number(&mut client, "used_memory");
+    for database in 1..16 {
+        ask_ok(&mut client, &format!("SELECT {database}"));
+        ask_ok(&mut client, "DEBUG POPULATE 1000 key 20");
+    }
+    let grown = info_number(&mut client, "used_memory").saturating_sub(empty);
+    assert!(grown < 6 << 20, "15,000 short keys take {grown} bytes");
+    assert_has(&ask(&mut client, "INFO keysizes"), "db15_distrib_strings_sizes:16=1000");
+    assert_has(&ask(&mut client, "INFO keyspace"), "db15:keys=1000,");
 }

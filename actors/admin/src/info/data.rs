@@ -100,7 +100,7 @@ pub(super) fn keyspace(source: &mut InfoSource<'_>, lines: &mut Lines) {
 
 pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
     for (number, database) in &source.census.databases {
-        for (name, text) in database.sizes.lines() {
+        for (name, text) in database.sizes.iter().flat_map(|sizes| sizes.lines()) {
             lines.field(&format!("db{number}_distrib_{name}"), text);
         }
     }

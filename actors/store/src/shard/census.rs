@@ -7,7 +7,7 @@ use super::hold::ShardHold;
 use super::{ShardMailbox, ShardMessage};
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::ShardSet;
-use simurgh_storage::{KeySizes, Shard, ShardStats, Shards};
+use simurgh_storage::{Database, KeySizes, Shard, ShardStats, Shards};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -25,6 +25,8 @@ pub enum CensusDetail {
     Sums,
     /// Also the keys of each database.
     Databases,
+    /// Also the histograms of their sizes.
+    Sizes,
 }
 
 /// One shard's sums over its databases.
@@ -48,15 +50,41 @@ pub struct KeyCounts {
     pub hashes_expiring: usize,
 }
 
+impl KeyCounts {
+    fn of(database: &Database) -> Self {
+        let all = database.counts_at_most();
+        Self { keys: all.keys, expiring: all.expiring, hashes_expiring: all.hashes_expiring }
+    }
+
+    fn add(&mut self, part: Self) {
+        self.keys += part.keys;
+        self.expiring += part.expiring;
+        self.hashes_expiring += part.hashes_expiring;
+    }
+}
+
 /// A database in a census. Stale shards are in `counts` only.
 #[derive(Debug, Default)]
 pub struct DatabaseFigures {
     pub counts: KeyCounts,
     /// A sample of expiry times.
     pub expiries: Vec<i64>,
-    pub sizes: KeySizes,
+    /// `None` below [`CensusDetail::Sizes`].
+    pub sizes: Option<Box<KeySizes>>,
     /// `sizes` includes the cold keys, which all shards count together.
     has_cold_sizes: bool,
+}
+
+impl DatabaseFigures {
+    fn add_sizes(&mut self, part: &Database) {
+        let sizes = self.sizes.get_or_insert_default();
+        part.sizes().add_to(sizes);
+        if let Some(space) = part.space()
+            && !std::mem::replace(&mut self.has_cold_sizes, true)
+        {
+            sizes.merge(&space.cold_sizes());
+        }
+    }
 }
 
 /// What the last visit of a shard found.
@@ -69,18 +97,11 @@ struct LastVisit {
 }
 
 impl LastVisit {
-    fn renew(&mut self, shard: &Shard, detail: CensusDetail) {
+    fn renew_sums(&mut self, shard: &Shard) {
         let (awaited_keys, awaited_until_deleted) = shard.awaited_keys();
         let (stats, bytes, watched_keys) = (shard.stats, shard.bytes(), shard.watched_keys());
         let resident_keys = if shard.database(0).has_engine() { shard.resident_keys() } else { 0 };
         self.figures = ShardFigures { stats, bytes, resident_keys, watched_keys, awaited_keys, awaited_until_deleted };
-        if detail == CensusDetail::Databases {
-            self.databases.clear();
-            self.databases.extend(shard.used_databases().map(|(number, database)| {
-                let all = database.counts_at_most();
-                (number, KeyCounts { keys: all.keys, expiring: all.expiring, hashes_expiring: all.hashes_expiring })
-            }));
-        }
     }
 }
 
@@ -106,8 +127,12 @@ impl LastVisits {
 
     /// The timer visits one shard in each round, so that a first census has figures to fall back on too.
     pub fn renew(&self, shard: &Shard) {
-        let detail = if has_many_databases(shard) { CensusDetail::Sums } else { CensusDetail::Databases };
-        self.of(shard.index()).renew(shard, detail);
+        let mut last = self.of(shard.index());
+        last.renew_sums(shard);
+        if !has_many_databases(shard) {
+            last.databases.clear();
+            last.databases.extend(shard.used_databases().map(|(number, database)| (number, KeyCounts::of(database))));
+        }
     }
 
     /// Lets a census count the held shards as they are now, until [`LastVisits::withdraw`]. With an engine the figures of cold keys
@@ -118,7 +143,7 @@ impl LastVisits {
             if !has_many_databases(shard) && !shard.database(0).has_engine() {
                 let mut census = Census::default();
                 let mut last = self.of(index);
-                census.visit(shard, &mut last, CensusDetail::Databases);
+                census.visit(shard, &mut last, CensusDetail::Sizes);
                 last.published = Some(census);
             }
         }
@@ -175,18 +200,24 @@ impl Census {
         self.visit(shard, &mut last.of(shard.index()), detail);
     }
 
+    /// There may be hundreds of databases in each of hundreds of shards, so each is read once.
     fn visit(&mut self, shard: &Shard, last: &mut LastVisit, detail: CensusDetail) {
-        last.renew(shard, detail);
-        self.add(last, detail);
-        if detail == CensusDetail::Databases {
-            for (number, database) in shard.used_databases() {
-                let figures = self.databases.entry(number).or_default();
+        last.renew_sums(shard);
+        self.shards.push(last.figures);
+        if detail == CensusDetail::Sums {
+            return;
+        }
+        last.databases.clear();
+        for (number, database) in shard.used_databases() {
+            let counts = KeyCounts::of(database);
+            last.databases.push((number, counts));
+            let figures = self.databases.entry(number).or_default();
+            figures.counts.add(counts);
+            if counts.expiring > 0 {
                 database.sample_expiries(&mut figures.expiries, TTL_SAMPLES);
-                database.sizes().into_iter().for_each(|sizes| figures.sizes.merge(sizes));
-                if let Some(space) = database.space().filter(|_| !std::mem::replace(&mut figures.has_cold_sizes, true))
-                {
-                    figures.sizes.merge(&space.cold_sizes());
-                }
+            }
+            if detail == CensusDetail::Sizes {
+                figures.add_sizes(database);
             }
         }
     }
@@ -195,12 +226,14 @@ impl Census {
     fn add_published(&mut self, visit: &LastVisit, detail: CensusDetail) -> bool {
         let Some(published) = &visit.published else { return false };
         self.add(visit, detail);
-        if detail == CensusDetail::Databases {
+        if detail >= CensusDetail::Databases {
             for (number, part) in &published.databases {
                 let figures = self.databases.entry(*number).or_default();
                 let room = TTL_SAMPLES.saturating_sub(figures.expiries.len());
                 figures.expiries.extend(part.expiries.iter().take(room));
-                figures.sizes.merge(&part.sizes);
+                if let Some(sizes) = part.sizes.as_ref().filter(|_| detail == CensusDetail::Sizes) {
+                    figures.sizes.get_or_insert_default().merge(sizes);
+                }
             }
         }
         true
@@ -208,12 +241,9 @@ impl Census {
 
     fn add(&mut self, visit: &LastVisit, detail: CensusDetail) {
         self.shards.push(visit.figures);
-        if detail == CensusDetail::Databases {
+        if detail >= CensusDetail::Databases {
             for (number, part) in &visit.databases {
-                let counts = &mut self.databases.entry(*number).or_default().counts;
-                counts.keys += part.keys;
-                counts.expiring += part.expiring;
-                counts.hashes_expiring += part.hashes_expiring;
+                self.databases.entry(*number).or_default().counts.add(*part);
             }
         }
     }

@@ -4,7 +4,7 @@ use super::context::ShardContext;
 use simurgh_cluster::SlotSet;
 use simurgh_protocol::HashSlot;
 use simurgh_storage::cold::LoadError;
-use simurgh_storage::{Discarded, KeySizes, Layout, Shard, Shards, slot_for};
+use simurgh_storage::{Discarded, Layout, Shard, Shards, slot_for};
 
 pub(super) fn load(cx: &ShardContext, shards: &mut dyn Shards, loaded: Vec<Shard>) {
     for (index, shard) in loaded.into_iter().enumerate() {
@@ -93,8 +93,7 @@ impl Survey {
         self.keys += shard.keys();
         for (number, database) in shard.used_databases() {
             self.has_expiring_keys |= database.counts_at_most().expiring > 0;
-            let sized = || database.sizes().map_or(0, KeySizes::total);
-            self.may_have_extensions |= database.has_engine() || sized() < database.len() as u64;
+            self.may_have_extensions |= database.has_engine() || database.sizes().total() < database.len() as u64;
             self.highest_database = self.highest_database.max(Some(number));
             if self.newest_stream.is_none() && database.newest_streams() > 0 {
                 self.newest_stream = Some(FoundKey { database: number, name: database.newest_stream_due(i64::MAX) });

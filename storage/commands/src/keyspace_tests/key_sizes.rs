@@ -6,7 +6,7 @@ use simurgh_keyspace::key_sizes::*;
 
 fn shown(fixture: &Fixture) -> String {
     let mut sum = KeySizes::default();
-    fixture.shards.iter().filter_map(|shard| shard.database(0).sizes()).for_each(|sizes| sum.merge(sizes));
+    fixture.shards.iter().for_each(|shard| shard.database(0).sizes().add_to(&mut sum));
     sum.lines().map(|(name, text)| format!("{name}:{text}")).collect::<Vec<_>>().join(" ")
 }
 

@@ -96,7 +96,7 @@ fn a_sparse_database_answers_as_a_dense_one_while_it_grows() {
             )
         });
         assert_eq!(dense, sparse, "round {round}");
-        assert!(round > 0 || both[1].bytes() < 2500, "one key takes {} bytes", both[1].bytes());
+        assert!(round > 0 || both[1].bytes() < 250, "one key takes {} bytes", both[1].bytes());
     }
     assert_eq!(both[0].bytes(), both[1].bytes());
 }
