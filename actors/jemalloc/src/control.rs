@@ -21,6 +21,16 @@ pub fn use_arena(core: usize) {
     }
 }
 
+/// Gives the calling thread an arena that exists. Returns the one that it had.
+pub(crate) fn swap_arena(mut arena: u32) -> Option<u32> {
+    let mut before = 0_u32;
+    let mut length = size_of_val(&before);
+    let (old, new) = ((&raw mut before).cast(), (&raw mut arena).cast());
+    // SAFETY: the control has the type `unsigned`.
+    let status = unsafe { ffi::mallctl(c"thread.arena".as_ptr(), old, &raw mut length, new, size_of::<u32>()) };
+    (status == 0).then_some(before)
+}
+
 /// Reads a control of the type `size_t`. Returns 0 if there is none of this name.
 pub fn read_size(name: &CStr) -> usize {
     let mut value = 0_usize;
@@ -73,7 +83,7 @@ pub fn purge() {
 }
 
 /// Switches the calling thread's cache on or off.
-pub fn use_thread_cache(is_used: bool) {
+pub(crate) fn use_thread_cache(is_used: bool) {
     // SAFETY: this control has the type `bool`.
     let _ = unsafe { write(c"thread.tcache.enabled", is_used) };
 }

@@ -8,4 +8,4 @@ mod ffi;
 mod slabs;
 
 pub use allocator::Jemalloc;
-pub use slabs::is_sparse;
+pub use slabs::{prepare_move, set_moving};

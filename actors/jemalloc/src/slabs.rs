@@ -1,21 +1,44 @@
 //! Tells defragmentation which slabs to empty. A slab is a run of pages whose regions all have one size class.
 #![allow(unsafe_code)]
 
-use crate::control::read_size;
+use crate::control::{read_size, swap_arena, use_thread_cache};
 use crate::ffi;
+use std::cell::Cell;
 use std::ffi::{CStr, CString};
 use std::ptr::null_mut;
 use std::sync::LazyLock;
 
+thread_local! {
+    /// The thread's own arena, while it uses another.
+    static OWN_ARENA: Cell<Option<u32>> = const { Cell::new(None) };
+}
+
+/// Begins or ends a series of moves in the calling thread.
+pub fn set_moving(is_moving: bool) {
+    if let Some(arena) = OWN_ARENA.take() {
+        swap_arena(arena);
+    }
+    // From the thread's cache, a copy would get the place that the one before it has just left.
+    use_thread_cache(!is_moving);
+}
+
+/// Whether the allocation around this address should be moved. If so, the thread takes its arena until [`set_moving`]: a copy in
+/// another arena would begin new slabs long before the old ones are empty.
+pub fn prepare_move(address: *const u8) -> bool {
+    let Some(arena) = arena_if_sparse(address) else { return false };
+    let before = swap_arena(arena);
+    OWN_ARENA.set(OWN_ARENA.get().or(before));
+    true
+}
+
 /// A slab is emptied unless it is clearly fuller than the average of its class in its arena. The average is that of the
 /// last [`refresh_statistics`](crate::control::refresh_statistics).
-pub fn is_sparse(address: *const u8) -> bool {
+fn arena_if_sparse(address: *const u8) -> Option<u32> {
     static CONTROLS: LazyLock<Controls> = LazyLock::new(Controls::new);
-    CONTROLS.look_up(address.addr()).is_some_and(|(slab, class)| {
-        let used = slab.regions - slab.free;
-        // Without another slab that has room, this is the one that is being filled, and a copy would land in it again.
-        class.waiting_slabs > 0 && 8 * used * class.slabs <= 9 * class.used_regions
-    })
+    let (slab, class) = CONTROLS.look_up(address.addr())?;
+    let used = slab.regions - slab.free;
+    // Without another slab that has room, this is the one that is being filled, and a copy would land in it again.
+    (class.waiting_slabs > 0 && 8 * used * class.slabs <= 9 * class.used_regions).then_some(class.arena)
 }
 
 /// What jemalloc says of the slab around an address.
@@ -29,6 +52,7 @@ struct Slab {
 
 /// The slabs of one size class in one arena.
 struct Class {
+    arena: u32,
     slabs: usize,
     used_regions: usize,
     /// The slabs that have room, except the one that is being filled.
@@ -68,7 +92,7 @@ impl Controls {
         let class = self.class_sizes.binary_search(&(slab.bytes / slab.regions)).ok()?;
         let count = |control: &Control| control.count(arena as usize, class);
         let (slabs, used_regions) = (count(&self.slabs)?, count(&self.used_regions)?);
-        Some((slab, Class { slabs, used_regions, waiting_slabs: count(&self.waiting_slabs)? }))
+        Some((slab, Class { arena, slabs, used_regions, waiting_slabs: count(&self.waiting_slabs)? }))
     }
 }
 
@@ -113,9 +137,13 @@ impl Control {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::{refresh_statistics, use_arena, use_thread_cache};
+    use crate::control::{refresh_statistics, use_arena};
 
     const BYTES: usize = 512;
+
+    fn is_sparse(address: *const u8) -> bool {
+        arena_if_sparse(address).is_some()
+    }
 
     /// Returns the allocations of 100 full slabs, in a new arena. A slab of this class is one page.
     fn full_slabs() -> Vec<Vec<*mut u8>> {
@@ -139,6 +167,21 @@ mod tests {
         keep(&mut slabs[0], regions - 1);
         slabs[2..].iter_mut().for_each(|slab| keep(slab, 1));
         assert_eq!([0, 1, 2, 99].map(|slab| is_sparse(slabs[slab][0])), [false, false, true, true]);
+    }
+
+    #[test]
+    fn a_copy_fills_a_hole_in_the_arena_of_its_original() {
+        let mut slabs = full_slabs();
+        slabs.iter_mut().for_each(|slab| keep(slab, 1));
+        let arena = arena_if_sparse(slabs[50][0]);
+        swap_arena(0);
+        set_moving(true);
+        assert!(prepare_move(slabs[50][0]));
+        // SAFETY: the size is not 0.
+        let copy = unsafe { ffi::malloc(BYTES) };
+        set_moving(false);
+        assert_eq!(Controls::new().look_up(copy.addr()).map(|(_, class)| class.arena), arena);
+        assert_eq!(swap_arena(0), Some(0));
     }
 
     #[test]

@@ -1,15 +1,14 @@
 //! Makes jemalloc the allocator of the process, and gives the node its figures and controls.
 
-use simurgh_jemalloc::control::{self, purge, read_size, report, use_arena, use_thread_cache};
-use simurgh_jemalloc::{Jemalloc, is_sparse};
+use simurgh_jemalloc::control::{self, purge, read_size, report, use_arena};
+use simurgh_jemalloc::{Jemalloc, prepare_move, set_moving};
 use simurgh_system::{Allocator, AllocatorFigures};
 
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 
 /// The allocator as the node uses it.
-pub const HOOKS: Allocator =
-    Allocator { allocated, page_bytes, figures, report, purge, is_sparse, use_thread_cache, use_arena };
+pub const HOOKS: Allocator = Allocator { page_bytes, figures, report, purge, prepare_move, set_moving, use_arena };
 
 /// Lets an idle server give freed memory back. The thread does not start with the allocator, because it would not survive `daemonize`.
 pub fn start_background_thread() {
@@ -18,11 +17,6 @@ pub fn start_background_thread() {
             "cannot start the allocator's background thread: {error}. Use MEMORY PURGE to give freed memory back"
         );
     }
-}
-
-/// Bytes that the process has allocated and not freed.
-fn allocated() -> usize {
-    figures().allocated
 }
 
 fn page_bytes() -> usize {

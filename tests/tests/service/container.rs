@@ -224,9 +224,8 @@ fn the_holes_of_deleted_values_count_and_are_closed() {
         }
         taken > 3800
     });
-    // The peak is not checked: it can still exceed the limit for a moment, as the manual says.
-    let bytes_max = (LIMIT_MEBIBYTES + of_program) << 20;
-    wait_until("the memory fits", || info_number(&mut client, "used_memory_rss") < bytes_max);
+    let peak = peak_megabytes(&mut client) - of_program;
+    assert!(peak < LIMIT_MEBIBYTES, "{peak} MiB at the peak");
 }
 
 #[test]

@@ -43,7 +43,7 @@ async fn prepare(
     let request = tool.request().await?;
     running.check_movable()?;
     if process.config.storage_engine.is_none() {
-        memory_room::check_room((allocator::HOOKS.allocated)() as u64)?;
+        memory_room::check_room((allocator::HOOKS.figures)().allocated as u64)?;
     }
     tracing::warn!("upgrade: starting the binary with the SHA-256 sum {}", request.sum);
     let probation = request.probation;

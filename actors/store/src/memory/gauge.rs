@@ -25,7 +25,7 @@ use crate::memory::large_replies::LargeReplies;
 use crate::memory::reading::MemoryReading;
 use crate::memory::recent_ranks::RecentRanks;
 use crate::memory::transient::{TransientMemory, TransientUsage};
-use crate::stats::allocator::Allocator;
+use crate::stats::allocator::{Allocator, AllocatorFigures};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::config::ContainerMemory;
@@ -249,14 +249,22 @@ impl Gauge {
         usize::try_from(self.rest.load(Ordering::Relaxed) + keyspace).unwrap_or(0) + self.holes.counted_bytes()
     }
 
-    /// Measures the holes that deleted values have left, which the kernel counts against a container.
-    pub(crate) fn read_holes(&self, container: Option<ContainerMemory>, max: usize, now_ns: u64) {
-        let Some((container, allocator)) = container.zip(self.allocator) else { return self.holes.forget() };
+    /// Notes what the kernel counts against a container beside the memory in use: holes in pages, and whole freed pages.
+    pub(crate) fn note_pages(
+        &self,
+        container: ContainerMemory,
+        pages_before: usize,
+        figures: AllocatorFigures,
+        max: usize,
+        now_ns: u64,
+    ) {
         // Other threads go on meanwhile, and what they add or free must not pass for a hole.
-        let pages_before = (allocator.page_bytes)();
-        let allocated = self.allocated_bytes().unwrap_or(0);
-        let bytes = pages_before.min((allocator.page_bytes)()).saturating_sub(allocated);
+        let bytes = pages_before.min(self.page_bytes()).saturating_sub(figures.allocated);
         self.holes.note(bytes, container, max, now_ns);
+        // The allocator would keep freed pages for some seconds, and one arena does not use those of another.
+        if figures.resident as u64 > container.page_bytes_max() {
+            self.purge();
+        }
     }
 
     /// Whether writes must wait for holes to be closed under the limit `max`.
@@ -342,7 +350,7 @@ impl Gauge {
         has_long_hold: &dyn Fn() -> bool,
         max: usize,
         now: u64,
-    ) {
+    ) -> Option<AllocatorFigures> {
         if !self.is_primed() {
             let is_known = |index| !self.has_stock(index, Stock::Unknown);
             self.is_primed.store((0..self.stocks.len()).all(is_known), Ordering::Relaxed);
@@ -351,11 +359,11 @@ impl Gauge {
         // Other threads go on meanwhile. Looking before and after keeps what they free or add from passing for `rest`.
         let grown_before = self.large_replies.grown_bytes();
         let before = self.explained(exempt(), now);
-        let allocated = self.allocated_bytes();
+        let figures = self.figures_of_allocator();
         let exempt = exempt();
         let after = self.explained(exempt, now);
-        let measured = match allocated {
-            Some(allocated) => {
+        let measured = match figures {
+            Some(AllocatorFigures { allocated, .. }) => {
                 self.peak.fetch_max(allocated.saturating_sub(exempt.histogram_bytes), Ordering::Relaxed);
                 let rest_max = allocated as i64 - before.bytes.max(after.bytes) as i64;
                 // A reply may have had its peak between the two looks. What its growth can explain does not raise `rest`.
@@ -369,6 +377,7 @@ impl Gauge {
         let is_held = before.transient.is_held || after.transient.is_held;
         self.rest
             .store(self.limit_rest(measured, TransientUsage { is_held, ..after.transient }, max), Ordering::Relaxed);
+        figures
     }
 
     fn explained(&self, exempt: ExemptMemory, now: u64) -> ExplainedMemory {
@@ -432,13 +441,12 @@ mod tests {
         static OTHER_BYTES: AtomicUsize = AtomicUsize::new(0);
         static GAUGE: LazyLock<Gauge> = LazyLock::new(|| {
             let allocator = Allocator {
-                allocated: allocated_beside_a_reply,
                 page_bytes: || 0,
-                figures: Default::default,
+                figures: || AllocatorFigures { allocated: allocated_beside_a_reply(), ..AllocatorFigures::default() },
                 report: String::new,
                 purge: || (),
-                is_sparse: |_| false,
-                use_thread_cache: |_| (),
+                prepare_move: |_| false,
+                set_moving: |_| (),
                 use_arena: |_| (),
             };
             Gauge::new(1, Some(allocator))

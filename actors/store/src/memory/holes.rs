@@ -35,7 +35,7 @@ impl Holes {
         self.waiting_bytes.store(excess - counted, Relaxed);
     }
 
-    pub(super) fn forget(&self) {
+    pub(crate) fn forget(&self) {
         for bytes in [&self.bytes, &self.counted_bytes, &self.waiting_bytes] {
             bytes.store(0, Relaxed);
         }

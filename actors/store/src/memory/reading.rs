@@ -51,8 +51,8 @@ impl Gauge {
     /// The last reading if memory has hardly changed since, or else a new one.
     pub fn reading(&self, counters: MemoryCounters) -> MemoryReading {
         let mut last = self.last_reading.lock();
-        let (page_bytes, at_ns) =
-            (self.allocator.map_or(0, |allocator| (allocator.page_bytes)()), time::monotonic_ns());
+        let page_bytes = self.page_bytes();
+        let at_ns = time::monotonic_ns();
         last.take_if(|last| !last.is_current(counters, page_bytes, at_ns));
         *last.get_or_insert_with(|| MemoryReading {
             allocator: self.allocator.map(|allocator| (allocator.figures)()),
@@ -63,18 +63,28 @@ impl Gauge {
         })
     }
 
-    /// Bytes in use by the allocator's count, where there is one. This also renews the last reading.
+    /// Bytes of the allocator's pages in use.
+    pub(crate) fn page_bytes(&self) -> usize {
+        self.allocator.map_or(0, |allocator| (allocator.page_bytes)())
+    }
+
+    /// Bytes in use by the allocator's count, where there is one.
     #[must_use]
     pub fn allocated_bytes(&self) -> Option<usize> {
+        self.figures_of_allocator().map(|figures| figures.allocated)
+    }
+
+    /// Asks the allocator. This also renews the last reading.
+    pub(super) fn figures_of_allocator(&self) -> Option<AllocatorFigures> {
         let allocator = self.allocator?;
         let mut last = self.last_reading.lock();
-        let Some(last) = &mut *last else { return Some((allocator.allocated)()) };
+        let Some(last) = &mut *last else { return Some((allocator.figures)()) };
         let now_ns = time::monotonic_ns();
         if now_ns.wrapping_sub(last.at_ns) > RESIDENT_KEPT_NS {
             (last.resident_bytes, last.at_ns) = (process::resident_bytes(), now_ns);
         }
         last.page_bytes = (allocator.page_bytes)();
-        Some(last.allocator.insert((allocator.figures)()).allocated)
+        Some(*last.allocator.insert((allocator.figures)()))
     }
 
     /// Gives unused memory back to the system if the allocator keeps more than `bytes_max` of it.

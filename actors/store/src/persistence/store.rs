@@ -254,8 +254,12 @@ impl Store {
         if !self.memory.is_primed() {
             (0..self.layout.shards).for_each(|index| _ = self.shards.try_ask(index, &mut ShardMessage::PublishSize));
         }
-        self.memory.read(&|| self.exempt_memory(), &|| self.shards.has_long_hold(), max, now_ns);
-        self.memory.read_holes(self.configuration.current().settings.container, max, now_ns);
+        let pages_before = self.memory.page_bytes();
+        let figures = self.memory.read(&|| self.exempt_memory(), &|| self.shards.has_long_hold(), max, now_ns);
+        match self.configuration.current().settings.container.zip(figures) {
+            Some((container, figures)) => self.memory.note_pages(container, pages_before, figures, max, now_ns),
+            None => self.memory.holes.forget(),
+        }
     }
 
     /// The memory of known size that does not count against `maxmemory`.

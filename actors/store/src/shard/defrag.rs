@@ -58,7 +58,7 @@ fn is_wanted(shards: &ShardMailbox) -> bool {
 
 async fn walk(shards: Arc<ShardMailbox>, effort: u64) {
     let cx = &shards.context;
-    let relocation = Relocation::new(cx.memory.allocator.map_or(|_| true, |allocator| allocator.is_sparse));
+    let relocation = Relocation::new(cx.memory.allocator.map_or(|_| true, |allocator| allocator.prepare_move));
     let mut walk = Defragmentation { relocation, cursor: DefragCursor::default(), nanos: 0 };
     cx.stats.defrag.begin(effort, time::monotonic_ns());
     let (mut index, mut owed_ns) = (0, 0);
@@ -103,8 +103,9 @@ impl Defragmentation {
         let ns_max = settings.number::<u64>(ConfigKey::ActiveDefragCycleUs) * 1000;
         let Relocation { hits, misses, .. } = self.relocation;
         let began_ns = time::monotonic_ns();
-        // From the thread's cache, a copy would get the place that the one before it has just left.
-        cx.memory.allocator.iter().for_each(|allocator| (allocator.use_thread_cache)(false));
+        if let Some(allocator) = cx.memory.allocator {
+            (allocator.set_moving)(true);
+        }
         let mut steps = 0;
         let has_more = loop {
             steps += 1;
@@ -114,7 +115,9 @@ impl Defragmentation {
                 break has_more;
             }
         };
-        cx.memory.allocator.iter().for_each(|allocator| (allocator.use_thread_cache)(true));
+        if let Some(allocator) = cx.memory.allocator {
+            (allocator.set_moving)(false);
+        }
         cx.stats.defrag.hits.add(self.relocation.hits - hits);
         cx.stats.defrag.misses.add(self.relocation.misses - misses);
         cx.stats.defrag.key_hits.add(std::mem::take(&mut self.cursor.key_hits));

@@ -24,8 +24,6 @@ impl AllocatorFigures {
 /// The allocator of the process.
 #[derive(Clone, Copy, Debug)]
 pub struct Allocator {
-    /// Bytes that the process has allocated and not freed.
-    pub allocated: fn() -> usize,
     /// Bytes of the pages in use. This is cheap, but only its changes have a meaning.
     pub page_bytes: fn() -> usize,
     /// Reads the statistics.
@@ -34,10 +32,11 @@ pub struct Allocator {
     pub report: fn() -> String,
     /// Gives unused memory back to the system.
     pub purge: fn(),
-    /// Whether the allocation around this address lies in a page that defragmentation should empty.
-    pub is_sparse: fn(*const u8) -> bool,
-    /// Switches the calling thread's cache of free memory on or off.
-    pub use_thread_cache: fn(bool),
+    /// Whether the allocation around this address lies in a page that should be emptied. If so, the calling thread's next
+    /// allocations fill the holes beside it.
+    pub prepare_move: fn(*const u8) -> bool,
+    /// Begins or ends a series of such moves in the calling thread.
+    pub set_moving: fn(bool),
     /// Gives the calling thread the arena of the core with this number.
     pub use_arena: fn(usize),
 }

@@ -8,8 +8,6 @@ use simurgh_protocol::config::{Config, ContainerMemory};
 
 /// A look reads several files, and a limit seldom changes.
 const LOOK_SECONDS: u64 = 10;
-/// The timer's rounds in a second while holes are being closed.
-const DEFRAG_HZ: u64 = 200;
 
 /// The memory of this process's container, if that has a limit.
 #[must_use]
@@ -51,19 +49,4 @@ impl ContainerWatch {
         node.configuration.replace(settings);
         node.store.log.tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(&node.configuration.current().config)));
     }
-}
-
-/// The allocator keeps freed pages for some seconds. Near the limit they go back at once, because the kernel counts them.
-pub(super) fn return_pages_near_limit(node: &Node) {
-    let Some(container) = node.configuration.current().settings.container else { return };
-    if let Some(allocator) = node.store.memory.allocator
-        && process::resident_bytes() > container.limit_bytes / 8 * 7
-    {
-        (allocator.purge)();
-    }
-}
-
-/// Defragmentation frees pages so fast that they would overfill the container between two usual rounds of the timer.
-pub(super) fn least_hz(node: &Node) -> u64 {
-    if node.store.memory.holes.are_too_many() { DEFRAG_HZ } else { 0 }
 }

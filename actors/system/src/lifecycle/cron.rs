@@ -1,7 +1,7 @@
 //! The timer task: expires keys in bounded steps, closes idle clients, enforces limits across clients, and balances the cores.
 
 use crate::lifecycle::balance::Balancer;
-use crate::lifecycle::container::{ContainerWatch, least_hz, return_pages_near_limit};
+use crate::lifecycle::container::ContainerWatch;
 use crate::lifecycle::idle::close_idle;
 use crate::lifecycle::page_size::PageSize;
 use simurgh_admin::import;
@@ -42,7 +42,7 @@ pub(super) async fn run(node: Arc<Node>) {
 }
 
 async fn round(node: &Arc<Node>, state: &mut CronState) {
-    let hz = u64::from(node.configuration.current().config.hz.max(1)).max(least_hz(node));
+    let hz = u64::from(node.configuration.current().config.hz.max(1));
     let idleness = node.store.idleness();
     idleness.pause(Duration::from_micros(1_000_000 / hz)).await;
     idleness.note_round();
@@ -56,7 +56,6 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
     if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
         sample(node);
         state.page_size.choose(node);
-        return_pages_near_limit(node);
         if let Some(cores) = node.cores.get() {
             let busy_poll = Duration::from_micros(node.configuration.current().config.busy_poll_microseconds);
             cores.iter().for_each(|core| core.set_busy_poll(busy_poll));
