@@ -175,7 +175,9 @@ fn take_random(set: &mut Set, random: &mut Random) -> Option<Vec<u8>> {
 /// afterwards, as in Redis: where few stay, they are the ones that are taken out.
 fn take_several(set: &mut Set, count: usize, limits: &SetLimits<'_>, random: &mut Random) -> Set {
     let left = set.len() - count;
-    if let SetShapeMut::Packed(list) = set.shape_mut() {
+    if let SetShapeMut::Packed(list) = set.shape_mut()
+        && !list.is_outgrown()
+    {
         return Set::of_listpack(take_of_list(list, count, random));
     }
     let few_stay = left.saturating_mul(LEFT_SHARE) <= count;

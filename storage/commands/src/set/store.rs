@@ -62,10 +62,7 @@ fn intersection(sets: &[Option<&Set>], pass: Option<&Pass<'_>>, limits: &SetLimi
     {
         return Ok(result);
     }
-    let mut result = match smallest.shape() {
-        SetShape::Packed(_) => Set::of_listpack(Listpack::new()),
-        SetShape::Ints(_) | SetShape::Table(_) | SetShape::Paged(_) => Set::default(),
-    };
+    let mut result = if smallest.as_listpack().is_some() { Set::of_listpack(Listpack::new()) } else { Set::default() };
     combine(CombineOperation::Intersection, sets, pass, limits.hasher, &mut |item| {
         result.insert(item, limits);
         true

@@ -251,7 +251,7 @@ impl Collection {
         let is_structure = match self {
             Self::Hash(hash) => hash.as_packed().is_none(),
             Self::Set(set) => matches!(set.shape(), crate::set::SetShape::Table(_)),
-            Self::SortedSet(set) => set.as_listpack().is_none(),
+            Self::SortedSet(set) => set.as_packed().is_none(),
             Self::List(list) => list.is_large(),
             Self::Stream(_) | Self::Extension(_) => true,
         };

@@ -13,6 +13,7 @@ pub(super) fn is_worth_decoding(fields: usize, rows: usize) -> bool {
 
 /// Rows in their packed order. Changes give the same list as `packed.rs` would give one by one.
 pub(super) struct DecodedRows<'a> {
+    list: &'a Listpack,
     /// Each row has the turn in which it last moved, or 0.
     rows: Vec<(HashRow<'a>, isize)>,
     stride: usize,
@@ -25,7 +26,7 @@ impl<'a> DecodedRows<'a> {
     pub fn new(list: &'a Listpack, stride: usize) -> Self {
         let mut decoded = Vec::with_capacity(list.len() / stride);
         decoded.extend(rows(list, stride).map(|row| (row, 0)));
-        Self { rows: decoded, stride, turns: 0, last: 0 }
+        Self { list, rows: decoded, stride, turns: 0, last: 0 }
     }
 
     /// Fields are mostly named in the order in which they were set. Those with one expiry lie in the opposite order.
@@ -84,6 +85,6 @@ impl<'a> DecodedRows<'a> {
         for (row, _) in &self.rows {
             items.extend_from_slice(&[row.field, row.value, Item::Int(row.expires_at.unwrap_or(0))][..self.stride]);
         }
-        Listpack::of(&items)
+        self.list.rebuilt(&items)
     }
 }

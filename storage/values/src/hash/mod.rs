@@ -1,8 +1,9 @@
 //! Hashes: fields with values, each field perhaps with an expiry of its own.
 //!
 //! Three representations. A packed list of pairs; a packed list of rows with expiries, soonest first (`packed.rs`); a table with an index of
-//! expiries (`table.rs`). A hash that has once outgrown its packed form stays a table, and one that has once had an expiry keeps the
-//! room for them, as in Redis. With a storage engine, a large table goes over to pages (`paged.rs`).
+//! expiries (`table.rs`). A hash that has once become a table stays one, and one that has once had an expiry keeps the room for them, as
+//! in Redis. A small hash with a long field or value stays packed, as an outgrown listpack (`packed/listpack/outgrown.rs`).
+//! With a storage engine, a large table goes over to pages (`paged.rs`).
 //!
 //! An expired field is invisible at once, even before its removal: reads take `now_ms` and return live fields only. A
 //! command that names the field, or the timer, removes it and records `HDEL` (`storage/commands/src/hash/expired.rs`). HLEN counts
@@ -17,7 +18,7 @@ mod tests;
 
 use crate::entry::Expiry;
 use crate::handover::Handover;
-use crate::packed::listpack::{Item, Listpack};
+use crate::packed::listpack::{Item, Listpack, OUTGROWN_BYTES_MAX};
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::paged::PageTree;
 use crate::primitives::key_hash::KeyHasher;
@@ -165,6 +166,7 @@ impl Hash {
     #[must_use]
     pub fn encoding_name(&self) -> &'static str {
         match self.shape() {
+            HashShape::Packed(list, _) if list.is_outgrown() => "hashtable",
             HashShape::Packed(_, PAIR) => "listpack",
             HashShape::Packed(..) => "listpackex",
             HashShape::Table(_) | HashShape::Paged(_) => "hashtable",
@@ -321,9 +323,8 @@ impl Hash {
 
     /// Sets a field; whether it is new.
     pub fn set(&mut self, field: &[u8], value: &[u8], expiry: Expiry, limits: &HashLimits<'_>) -> bool {
-        if !limits.allow(field) || !limits.allow(value) || !self.fits(field, value) {
-            self.make_table(limits.hasher);
-        } else if matches!(expiry, Expiry::At(_)) {
+        self.make_room_for(field, value, limits);
+        if matches!(expiry, Expiry::At(_)) {
             self.make_expiring();
         }
         let is_new = match self.0.get_mut() {
@@ -332,9 +333,7 @@ impl Hash {
             PackedForm::Large(BoxedHash::Table(table)) => table.set(field, value, expiry),
             PackedForm::Paged(tree) => paged::set(tree, field, value, expiry),
         };
-        if is_new {
-            self.keep_within(limits);
-        }
+        self.keep_within(is_new, limits);
         is_new
     }
 
@@ -364,15 +363,21 @@ impl Hash {
         let mut rows = DecodedRows::new(list, stride);
         let added = pairs.filter(|(field, value)| rows.set(field, value, expiry)).count();
         *list = rows.pack();
-        if added > 0 {
-            self.keep_within(limits);
-        }
+        self.keep_within(added > 0, limits);
         added
     }
 
-    /// Whether a packed list has room for another field, be it small.
-    fn fits(&self, field: &[u8], value: &[u8]) -> bool {
-        self.as_packed().is_none_or(|(list, _)| list.fits(row_bytes_max(field, value)))
+    /// Makes a packed hash outgrown or a table, if this row is too long for what it is.
+    fn make_room_for(&mut self, field: &[u8], value: &[u8], limits: &HashLimits<'_>) {
+        let (PackedForm::Packed(list) | PackedForm::Large(BoxedHash::Expiring(list))) = self.0.get_mut() else {
+            return;
+        };
+        let is_long = !limits.allow(field) || !limits.allow(value);
+        if !list.fits(row_bytes_max(field, value)) || (is_long && field.len() + value.len() > OUTGROWN_BYTES_MAX) {
+            self.make_table(limits.hasher);
+        } else if is_long {
+            list.outgrow();
+        }
     }
 
     /// Gives a field that is there another expiry, or none.
@@ -445,9 +450,10 @@ impl Hash {
         Some(due)
     }
 
-    /// Makes it a table if it has more fields than a packed one may have.
-    fn keep_within(&mut self, limits: &HashLimits<'_>) {
-        if self.len() as u64 > limits.entries {
+    /// Makes it a table if a change has given it more fields or more bytes than a packed one may have.
+    fn keep_within(&mut self, has_new_field: bool, limits: &HashLimits<'_>) {
+        let HashShape::Packed(list, stride) = self.shape() else { return };
+        if (has_new_field && packed::len(list, stride) as u64 > limits.entries) || packed::needs_table(list, stride) {
             self.make_table(limits.hasher);
         }
     }
@@ -489,7 +495,7 @@ impl Hash {
         }
     }
 
-    /// The packed list of pairs or, if `true` is with it, of rows with expiries; nothing of a table.
+    /// The packed list of pairs or, if `true` is with it, of rows with expiries; nothing of a table. It may be outgrown.
     #[must_use]
     pub fn as_packed(&self) -> Option<(&Listpack, bool)> {
         match self.shape() {

@@ -11,7 +11,7 @@
 
 use super::{HashRow, expiry_after};
 use crate::entry::Expiry;
-use crate::packed::listpack::{Item, Listpack};
+use crate::packed::listpack::{Item, Listpack, OUTGROWN_BYTES_MAX};
 
 /// Items of a row without an expiry.
 pub(super) const PAIR: usize = 2;
@@ -120,5 +120,11 @@ pub(super) fn remove(list: &mut Listpack, field: &[u8], stride: usize) -> bool {
 /// The same rows, with room for expiries.
 pub(super) fn with_expiries(list: &Listpack) -> Listpack {
     let items: Vec<Item<'_>> = rows(list, PAIR).flat_map(|row| [row.field, row.value, Item::Int(0)]).collect();
-    Listpack::of(&items)
+    list.rebuilt(&items)
+}
+
+/// Whether an outgrown list is too large to stay packed. Expiries do not count: setting one converts no hash, so a load must not.
+pub(super) fn needs_table(list: &Listpack, stride: usize) -> bool {
+    let expiry_bytes = || list.iter().skip(PAIR).step_by(TRIPLE).map(|at| at.packed_length()).sum::<usize>();
+    list.needs_table() && (stride == PAIR || list.as_bytes().len() - expiry_bytes() > OUTGROWN_BYTES_MAX)
 }

@@ -1,6 +1,7 @@
 //! A hash in pages: a record for each field, in the order of the fields' hashes. Each branch knows its soonest expiry.
 
-use super::{Hash, HashRow, HashShape, expiry_after};
+use super::table::FieldTable;
+use super::{Hash, HashRow, HashShape, expiry_after, packed};
 use crate::entry::Expiry;
 use crate::packed::listpack::Item;
 use crate::packed::packed_or::PackedOr;
@@ -22,10 +23,16 @@ impl Hash {
         self.0.pages_mut()
     }
 
-    /// `None` unless it is a table.
+    /// `None` unless it is a table or an outgrown listpack.
     pub(crate) fn to_pages(&self, source: &Arc<dyn PageSource>) -> Option<PageTree> {
-        let HashShape::Table(table) = self.shape() else { return None };
         let mut tree = PageTree::new(TreeKind::Map, source);
+        let table = match self.shape() {
+            HashShape::Table(table) => table,
+            HashShape::Packed(list, stride) if list.is_outgrown() => {
+                &FieldTable::of(packed::rows(list, stride), tree.hasher())
+            }
+            HashShape::Packed(..) | HashShape::Paged(_) => return None,
+        };
         tree.push_named(table.fields().map(|it| PageRecord {
             key: it.field(),
             value: it.value(),

@@ -117,3 +117,22 @@ proptest! {
         prop_assert_eq!(content(&hash.clone()), expected);
     }
 }
+
+#[test]
+fn a_long_value_leaves_a_small_hash_packed_through_every_rebuild() {
+    let hasher = KeyHasher::new(3);
+    let limits = HashLimits { entries: 128, value: 64, hasher: &hasher };
+    let fields = [&b"a"[..], b"b", b"c", b"d"];
+    let mut hash = Hash::default();
+    hash.set(b"long", &[b'x'; 65], Expiry::Clear, &limits);
+    hash.remove(b"long");
+    hash.set_all(fields.into_iter().map(|field| (field, field)), Expiry::Clear, &limits);
+    hash.set_expiries(fields.into_iter(), Some(9), |_, _| true);
+    assert!(hash.as_packed().is_some());
+    assert_eq!((hash.encoding_name(), hash.next_field_expiry()), ("hashtable", Some(9)));
+    hash.set(b"a", &[b'x'; 5000], Expiry::Keep, &limits);
+    assert!(hash.as_packed().is_some());
+    hash.set(b"b", &[b'x'; 5000], Expiry::Keep, &limits);
+    assert!(hash.as_packed().is_none());
+    assert_eq!(hash.len(), 4);
+}

@@ -45,10 +45,16 @@ impl Collection {
         groups.filter_map(|(_, group)| group.pending().pages()).collect()
     }
 
-    /// Whether it could go over to pages. A packed collection keeps its form, because OBJECT ENCODING shows that.
+    /// Whether it could go over to pages. A collection keeps its form while OBJECT ENCODING shows that it is packed.
     #[must_use]
     pub fn may_be_paged(&self) -> bool {
-        !matches!(self, Self::Extension(_)) && self.is_stepwise(0)
+        match self {
+            Self::Hash(_) | Self::Set(_) | Self::SortedSet(_) => {
+                self.pages().is_none() && matches!(self.encoding_name(), "hashtable" | "skiplist")
+            }
+            Self::List(_) | Self::Stream(_) => self.is_stepwise(0),
+            Self::Extension(_) => false,
+        }
     }
 
     /// The same elements in pages, if it [may be paged](Self::may_be_paged).

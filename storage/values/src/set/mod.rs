@@ -2,7 +2,8 @@
 //!
 //! Three representations: an intset while all members are integers and few, a listpack while they are few and short, a
 //! hash table beyond. A set converts to the next when it outgrows one (`insert`), and back only where a command builds
-//! a new set, as in Redis. Packed sets are iterated in stored order. With a storage engine, a large table goes over to pages
+//! a new set, as in Redis. A small set with a long member stays packed, as an outgrown listpack (`packed/listpack/outgrown.rs`).
+//! Packed sets are iterated in stored order. With a storage engine, a large table goes over to pages
 //! (`paged.rs`).
 
 pub(crate) mod members;
@@ -14,7 +15,7 @@ pub use members::Members;
 
 use crate::handover::{Handover, Stepwise};
 use crate::packed::intset::Intset;
-use crate::packed::listpack::{Item, Listpack};
+use crate::packed::listpack::{Item, Listpack, OUTGROWN_BYTES_MAX};
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::paged::{PageTree, hashed};
 use crate::primitives::key_hash::KeyHasher;
@@ -35,7 +36,7 @@ pub struct Set(PackedOr<PackedSet, Dict<Member>>);
 pub enum SetShape<'a> {
     /// `intset`.
     Ints(&'a Intset),
-    /// `listpack`.
+    /// `listpack`, or `hashtable` if the list is outgrown.
     Packed(&'a Listpack),
     /// `hashtable`.
     Table(&'a Dict<Member>),
@@ -190,9 +191,16 @@ impl Set {
     pub fn encoding_name(&self) -> &'static str {
         match self.shape() {
             SetShape::Ints(_) => "intset",
-            SetShape::Packed(_) => "listpack",
-            SetShape::Table(_) | SetShape::Paged(_) => "hashtable",
+            SetShape::Packed(list) if !list.is_outgrown() => "listpack",
+            SetShape::Packed(_) | SetShape::Table(_) | SetShape::Paged(_) => "hashtable",
         }
+    }
+
+    /// The listpack, of a set that is one in Redis too.
+    #[must_use]
+    pub fn as_listpack(&self) -> Option<&Listpack> {
+        let SetShape::Packed(list) = self.shape() else { return None };
+        (!list.is_outgrown()).then_some(list)
     }
 
     /// How many allocations there are, about.
@@ -250,8 +258,12 @@ impl Set {
                 }
                 // A member from a table is text even if it spells an integer.
                 let item = if let Item::Bytes(text) = item { Item::from(text) } else { item };
-                let is_short = item.text_length() as u64 <= limits.value && list.fits(item.packed_length());
-                if is_short && (list.len() as u64) < limits.entries {
+                if item.text_length() as u64 > limits.value {
+                    list.outgrow();
+                }
+                let is_too_large =
+                    list.is_outgrown() && list.as_bytes().len() + item.packed_length() > OUTGROWN_BYTES_MAX;
+                if !is_too_large && list.fits(item.packed_length()) && (list.len() as u64) < limits.entries {
                     list.push_back(item);
                     return true;
                 }
@@ -270,11 +282,13 @@ impl Set {
         let SetShape::Ints(set) = self.shape() else { return false };
         let longest =
             [set.first(), set.last()].into_iter().flatten().map(|number| Item::Int(number).text_length()).max();
-        let longest = longest.unwrap_or(0).max(item.text_length());
         let length = set.iter().map(|number| Item::Int(number).packed_length()).sum::<usize>() + item.packed_length();
-        let is_packed = (set.len() as u64) < limits.entries && longest as u64 <= limits.value;
-        if is_packed && Listpack::new().fits(length) {
-            *self = Self::of_listpack(Listpack::of(&set.iter().map(Item::Int).collect::<Vec<_>>()));
+        if (set.len() as u64) < limits.entries && Listpack::new().fits(length) {
+            let mut list = Listpack::of(&set.iter().map(Item::Int).collect::<Vec<_>>());
+            if longest.is_some_and(|longest| longest as u64 > limits.value) {
+                list.outgrow();
+            }
+            *self = Self::of_listpack(list);
         } else {
             self.become_table(limits);
         }
@@ -326,7 +340,7 @@ impl Set {
 
     /// Makes it an intset, if it is a listpack of integers and not of too many.
     pub fn make_ints(&mut self, limits: &SetLimits<'_>) {
-        let SetShape::Packed(list) = self.shape() else { return };
+        let Some(list) = self.as_listpack() else { return };
         if list.len() as u64 > limits.integers {
             return;
         }

@@ -20,11 +20,14 @@ impl Set {
         self.0.pages_mut()
     }
 
-    /// `None` unless it is a table.
+    /// `None` if it has pages already.
     pub(crate) fn to_pages(&self, source: &Arc<dyn PageSource>) -> Option<PageTree> {
-        let SetShape::Table(table) = self.shape() else { return None };
+        if self.pages().is_some() {
+            return None;
+        }
+        let members: Vec<Vec<u8>> = self.iter().map(|member| member.to_vec()).collect();
         let mut tree = PageTree::new(TreeKind::Map, source);
-        tree.push_named(table.iter().map(|member| PageRecord::new(member, b"")));
+        tree.push_named(members.iter().map(|member| PageRecord::new(member, b"")));
         Some(tree)
     }
 

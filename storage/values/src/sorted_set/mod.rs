@@ -2,8 +2,9 @@
 //! equal).
 //!
 //! Two representations: a listpack while members are few and short, and beyond that a hash table and a counted tree over the same
-//! elements (`scored.rs`). A set that has outgrown the first keeps the second; only where a command builds a new set does it choose
-//! again, as in Redis. With a storage engine, a large one goes over to pages (`paged.rs`).
+//! elements (`scored.rs`). A set that has left the first keeps the second; only where a command builds a new set does it choose
+//! again, as in Redis. A small set with a long member stays packed, as an outgrown listpack (`packed/listpack/outgrown.rs`).
+//! With a storage engine, a large one goes over to pages (`paged.rs`).
 //!
 //! ```text
 //! listpack:  [ member | score | member | score ... ]     ordered; a score is an integer if it is whole, else its shortest text
@@ -18,7 +19,7 @@ mod tests;
 
 use crate::handover::{Handover, Stepwise};
 use crate::packed::block::Malformed;
-use crate::packed::listpack::{Item, Listpack};
+use crate::packed::listpack::{Item, Listpack, OUTGROWN_BYTES_MAX};
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::primitives::key_hash::KeyHasher;
 use crate::relocation::Relocation;
@@ -50,7 +51,7 @@ impl<'a> SortedSetLimits<'a> {
         Self { entries: packing.sorted_set_entries, value: packing.sorted_set_value, hasher }
     }
 
-    /// Whether a set of `count` members, the longest of `longest` bytes, is packed.
+    /// Whether a set of `count` members, the longest of `longest` bytes, is a listpack in Redis.
     pub fn allow(&self, count: usize, longest: usize) -> bool {
         count as u64 <= self.entries && longest as u64 <= self.value
     }
@@ -122,15 +123,20 @@ impl SortedSet {
     /// A set of members that differ and are in order, in the representation that suits them.
     pub fn of_ordered(members: &[(impl AsRef<[u8]>, f64)], limits: &SortedSetLimits<'_>) -> Self {
         let longest = members.iter().map(|(member, _)| member.as_ref().len()).max().unwrap_or(0);
-        let members = members.iter().map(|(member, score)| (member.as_ref(), *score));
-        if limits.allow(members.len(), longest) {
-            return Self(PackedOr::packed(packed::of_members(members)));
-        }
-        let mut ranked = ScoredDict::new(limits.hasher);
+        let mut set = Self::default();
+        set.make_room(members.len(), longest, limits);
         for (member, score) in members {
-            ranked.insert(member, score);
+            match set.0.get_mut() {
+                PackedForm::Packed(list) if packed::fits(list, member.as_ref()) => {
+                    packed::push(list, member.as_ref(), *score);
+                    set.keep_within(limits);
+                }
+                PackedForm::Packed(_) | PackedForm::Large(_) | PackedForm::Paged(_) => {
+                    set.insert(member.as_ref(), *score, limits);
+                }
+            }
         }
-        Self::of_ranked(ranked)
+        set
     }
 
     /// A set of the members with these ranks, in the representation that suits them.
@@ -152,9 +158,15 @@ impl SortedSet {
         Self(PackedOr::large(Box::new(ranked)))
     }
 
-    /// The listpack, of a set that is one.
+    /// The listpack, of a set that is one in Redis too.
     #[must_use]
     pub fn as_listpack(&self) -> Option<&Listpack> {
+        self.as_packed().filter(|list| !list.is_outgrown())
+    }
+
+    /// The listpack, which may be outgrown.
+    #[must_use]
+    pub fn as_packed(&self) -> Option<&Listpack> {
         match self.0.get() {
             PackedForm::Packed(list) => Some(list),
             PackedForm::Large(_) | PackedForm::Paged(_) => None,
@@ -197,10 +209,7 @@ impl SortedSet {
     /// The name of the representation.
     #[must_use]
     pub fn encoding_name(&self) -> &'static str {
-        match self.0.get() {
-            PackedForm::Packed(_) => "listpack",
-            PackedForm::Large(_) | PackedForm::Paged(_) => "skiplist",
-        }
+        if self.as_listpack().is_some() { "listpack" } else { "skiplist" }
     }
 
     /// How many allocations there are, about.
@@ -309,18 +318,23 @@ impl SortedSet {
                 Some((at, old)) => {
                     if old != score {
                         packed::move_to(list, at, member, score);
+                        self.keep_within(limits);
                     }
                     return Some(old);
                 }
-                None if limits.allow(list.len() / 2 + 1, member.len()) && packed::fits(list, member) => {
-                    packed::insert(list, member, score);
-                    return None;
+                None if packed::fits(list, member) => {
+                    let count = list.len() / 2 + 1;
+                    self.make_room(count, member.len(), limits);
                 }
                 None => self.become_ranked(limits),
             }
         }
         match self.0.get_mut() {
-            PackedForm::Packed(_) => unreachable!("it has just become large"),
+            PackedForm::Packed(list) => {
+                packed::insert(list, member, score);
+                self.keep_within(limits);
+                None
+            }
             PackedForm::Large(ranked) => ranked.insert(member, score),
             PackedForm::Paged(tree) => paged::insert(tree, member, score),
         }
@@ -350,10 +364,22 @@ impl SortedSet {
         }
     }
 
-    /// Converts to the large form if `count` new members, the longest of `longest` bytes, would exceed the limits by
+    /// Makes it outgrown or large if `count` new members, the longest of `longest` bytes, would exceed the limits by
     /// themselves. Duplicates count, as in Redis.
     pub fn make_room(&mut self, count: usize, longest: usize, limits: &SortedSetLimits<'_>) {
-        if self.as_listpack().is_some() && !limits.allow(count, longest) {
+        let PackedForm::Packed(list) = self.0.get_mut() else { return };
+        if limits.allow(count, longest) {
+            return;
+        }
+        list.outgrow();
+        if count as u64 > limits.entries || longest > OUTGROWN_BYTES_MAX || list.needs_table() {
+            self.become_ranked(limits);
+        }
+    }
+
+    /// Converts to the large form if a change has left an outgrown list too large.
+    fn keep_within(&mut self, limits: &SortedSetLimits<'_>) {
+        if self.as_packed().is_some_and(Listpack::needs_table) {
             self.become_ranked(limits);
         }
     }

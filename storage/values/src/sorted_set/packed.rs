@@ -1,6 +1,7 @@
 //! A small sorted set as a listpack: a member and its score in turn, in the order of scores.
 //!
 //! A score is written as Redis writes it: a whole number below 2^62 as an integer (so -0 becomes 0), all else as its shortest text.
+//! An outgrown list keeps -0, as the skip list does that it stands for.
 
 use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack, ListpackIter};
@@ -17,13 +18,16 @@ pub(super) fn score(item: Item<'_>) -> f64 {
     }
 }
 
-/// Calls `with` with the element that a score is.
-fn with_score<R>(score: f64, with: impl FnOnce(Item<'_>) -> R) -> R {
+/// Puts a member and its score at a position.
+fn put(list: &mut Listpack, at: usize, member: &[u8], score: f64) {
     const WHOLE_MAX: f64 = (i64::MAX / 2) as f64;
-    if score.fract() == 0.0 && score.abs() <= WHOLE_MAX {
-        with(Item::Int(score as i64))
+    let member = Item::from(member);
+    if score == 0.0 && score.is_sign_negative() && list.is_outgrown() {
+        list.splice(at, 0, &[member, Item::Bytes(b"-0")]);
+    } else if score.fract() == 0.0 && score.abs() <= WHOLE_MAX {
+        list.splice(at, 0, &[member, Item::Int(score as i64)]);
     } else {
-        with(Item::Bytes(format_f64(score).as_bytes()))
+        list.splice(at, 0, &[member, Item::Bytes(format_f64(score).as_bytes())]);
     }
 }
 
@@ -123,7 +127,12 @@ pub(super) fn fits(list: &Listpack, member: &[u8]) -> bool {
 /// Puts in a member that is not there.
 pub(super) fn insert(list: &mut Listpack, member: &[u8], score: f64) {
     let at = place(list, member, score);
-    with_score(score, |score| list.splice(at, 0, &[Item::from(member), score]));
+    put(list, at, member, score);
+}
+
+/// Puts in a member that belongs after all others.
+pub(super) fn push(list: &mut Listpack, member: &[u8], score: f64) {
+    put(list, list.end(), member, score);
 }
 
 /// Gives the member at `at` another score.
@@ -147,15 +156,6 @@ pub(super) fn remove_ranks(list: &mut Listpack, ranks: Range<usize>) {
     if let Ok(index) = isize::try_from(2 * ranks.start) {
         list.remove_range(index, 2 * ranks.len());
     }
-}
-
-/// A list of members in order.
-pub(super) fn of_members<'a>(members: impl Iterator<Item = (&'a [u8], f64)>) -> Listpack {
-    let mut list = Listpack::new();
-    for (member, score) in members {
-        with_score(score, |score| list.splice(list.end(), 0, &[Item::from(member), score]));
-    }
-    list
 }
 
 /// Whether elements are members, each there once, and scores in turn.

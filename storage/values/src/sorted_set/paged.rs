@@ -10,7 +10,7 @@
 use super::SortedSet;
 use super::leftovers::{self, is_leftover};
 use crate::packed::listpack::Item;
-use crate::packed::packed_or::{PackedForm, PackedOr};
+use crate::packed::packed_or::PackedOr;
 use crate::paged::hashed::{self, joined};
 use crate::paged::{Leaf, PageRecord, PageSource, PageTree, TreeKind};
 use std::cmp::Ordering;
@@ -32,11 +32,14 @@ impl SortedSet {
         self.0.pages()
     }
 
-    /// `None` unless it is a table.
+    /// `None` if it has pages already.
     pub(crate) fn to_pages(&self, source: &Arc<dyn PageSource>) -> Option<PageTree> {
-        let PackedForm::Large(ranked) = self.0.get() else { return None };
+        if self.pages().is_some() {
+            return None;
+        }
         let mut tree = PageTree::new(TreeKind::Ranking, source);
-        let members: Vec<_> = ranked.range(0..ranked.len()).map(|it| (it.member(), it.score().to_le_bytes())).collect();
+        let members: Vec<_> =
+            self.members(0..self.len()).map(|(member, score)| (member.to_vec(), score.to_le_bytes())).collect();
         for (member, score) in &members {
             with_record(member, f64::from_le_bytes(*score), |record| tree.push(record));
         }

@@ -109,3 +109,23 @@ fn scores_are_packed_as_redis_packs_them() {
     assert_eq!(items[7], Item::Bytes(b"1e+20"));
     assert_eq!(items[9], Item::Bytes(b"inf"));
 }
+
+#[test]
+fn a_long_member_leaves_a_small_set_packed_and_keeps_the_sign_of_zero() {
+    let hasher = KeyHasher::new(3);
+    let limits = SortedSetLimits { entries: 128, value: 64, hasher: &hasher };
+    let mut set = SortedSet::default();
+    set.insert(&[b'x'; 65], 1.0, &limits);
+    set.insert(b"zero", -0.0, &limits);
+    set.remove(&[b'x'; 65]);
+    assert!(set.as_packed().is_some());
+    assert_eq!(set.encoding_name(), "skiplist");
+    assert!(set.score_of(b"zero").is_some_and(f64::is_sign_negative));
+    for letter in b'a'..=b'i' {
+        assert!(set.as_packed().is_some());
+        set.insert(&[letter; 1000], 2.0, &limits);
+    }
+    assert!(set.as_packed().is_none());
+    assert_eq!(set.len(), 10);
+    assert!(set.score_of(b"zero").is_some_and(f64::is_sign_negative));
+}

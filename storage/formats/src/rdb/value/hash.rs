@@ -105,7 +105,7 @@ fn read_fields(
 
 pub(super) fn kind_of(hash: &Hash) -> u8 {
     match hash.as_packed() {
-        Some((list, _)) if !list.is_portable() => of_rows(hash),
+        Some((list, _)) if list.is_outgrown() || !list.is_portable() => of_rows(hash),
         Some((_, false)) => kind::HASH_LISTPACK,
         // One whose expiries have all gone is an ordinary hash to others.
         Some((_, true)) if hash.next_field_expiry().is_some() => kind::HASH_LISTPACK_EX,

@@ -78,6 +78,24 @@ fn values_round_trip() {
     }
 }
 
+#[test]
+fn a_small_table_with_a_long_element_is_loaded_packed_and_written_as_a_table() {
+    let fixture = Fixture::new();
+    let kinds = [
+        ("table", kind::SET),
+        ("skiplist", kind::ZSET_2),
+        ("hashtable", kind::HASH),
+        ("fieldtable", kind::HASH_METADATA),
+    ];
+    for (server, name, payload) in PAYLOADS {
+        let Some((_, kind)) = kinds.iter().find(|(known, _)| known == name) else { continue };
+        let collection = restored(&fixture, payload).unwrap();
+        assert_eq!(collection.encoding_name(), if *name == "skiplist" { "skiplist" } else { "hashtable" });
+        assert!(collection.bytes() <= 160, "{server} {name} takes {} bytes", collection.bytes());
+        assert_eq!(dumped(&collection)[0], *kind, "{server} {name}");
+    }
+}
+
 /// Redis 8.10.2's payloads for a stream with a group whose one consumer holds an entry and with a producer's two
 /// additions, one of which came twice; then with parts that do not fit.
 #[test]

@@ -15,12 +15,14 @@
 //! or a panic, but is memory-safe.
 
 mod item;
+mod outgrown;
 mod search;
 #[cfg(test)]
 mod tests;
 mod wire;
 
 pub use item::Item;
+pub use outgrown::OUTGROWN_BYTES_MAX;
 
 use crate::packed::block::{Header, ListpackHeader, Malformed, PackedBlock};
 use std::ops::Range;
@@ -101,7 +103,7 @@ impl Listpack {
         true
     }
 
-    /// The list as DUMP and RDB have it.
+    /// The list as DUMP and RDB have it, unless it is outgrown.
     #[must_use]
     #[inline]
     pub fn as_bytes(&self) -> &[u8] {
