@@ -257,3 +257,36 @@ fn flushall_with_snapshots_only_survives_a_kill_right_after_its_reply() {
         assert_eq!([ask(&mut client, "DBSIZE"), ask(&mut client, "FCALL kept 0")], ["0", "1"], "{requests:?}");
     }
 }
+
+/// Reads a file, and returns the share of it that came from the disk, in percent.
+#[cfg(target_os = "linux")]
+fn uncached_percent(path: &std::path::Path) -> usize {
+    let fetched_bytes = || {
+        let figures = std::fs::read_to_string("/proc/thread-self/io").unwrap();
+        figures.lines().find_map(|line| line.strip_prefix("read_bytes: ")).unwrap().parse::<usize>().unwrap()
+    };
+    let before = fetched_bytes();
+    let length = std::fs::read(path).unwrap().len();
+    (fetched_bytes() - before) * 100 / length
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_snapshot_leaves_the_page_cache_when_it_is_written_and_when_it_is_loaded() {
+    let (mut server, mut client) = start_connected(&["--appendonly", "no", "--rdbcompression", "no"]);
+    let kind = std::process::Command::new("stat").args(["-f", "-c", "%T"]).arg(server.folder()).output().unwrap();
+    // The page cache is the only place that such files have.
+    if kind.stdout == b"tmpfs\n" {
+        return;
+    }
+    for key in 0..10 {
+        assert_eq!(ask(&mut client, &format!("SETRANGE {key} 999999 x")), "1000000");
+    }
+    assert_eq!(ask(&mut client, "SAVE"), "OK");
+    let path = server.folder().join("dump.rdb");
+    assert!(uncached_percent(&path) >= 75, "the written snapshot is cached");
+    server.kill();
+    server.launch().unwrap();
+    simurgh_tests::kit::wait_for_reply(&mut connect(&server), "DBSIZE", "10");
+    assert!(uncached_percent(&path) >= 75, "the loaded snapshot is cached");
+}

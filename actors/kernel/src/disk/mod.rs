@@ -55,6 +55,12 @@ pub trait Disk: Send + std::marker::Sync {
     /// At most `length` bytes from `offset`; fewer only where the file ends.
     fn read_range<'a>(&'a self, path: &'a str, offset: u64, length: usize) -> Operation<'a, Vec<u8>>;
 
+    /// Says that a file will not be read soon, so that its synced bytes leave the page cache. They would count in a container's
+    /// usage, and push out the cache of other programs. This is only a hint, so a failure is not reported.
+    fn drop_cached<'a>(&'a self, _path: &'a str) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(std::future::ready(()))
+    }
+
     /// A file's length.
     fn length<'a>(&'a self, path: &'a str) -> Operation<'a, u64>;
 

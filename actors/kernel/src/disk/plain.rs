@@ -10,6 +10,7 @@ use std::future::ready;
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use rustix::io::Errno;
@@ -141,6 +142,10 @@ impl Disk for PlainDisk {
 
     fn read_range<'a>(&'a self, path: &'a str, offset: u64, length: usize) -> Operation<'a, Vec<u8>> {
         self.aside(path, move |path| read_range(path, offset, length))
+    }
+
+    fn drop_cached<'a>(&'a self, path: &'a str) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(async move { drop(self.aside(path, files::drop_cached).await) })
     }
 
     fn length<'a>(&'a self, path: &'a str) -> Operation<'a, u64> {

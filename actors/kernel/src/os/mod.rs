@@ -7,7 +7,7 @@
 //! | --- | --- | --- |
 //! | `affinity` | pinning threads to processors | refuses |
 //! | `figures` | memory, processor time, the system's limits | from `sysctl` and libproc; no times of single threads |
-//! | `files` | network file systems, long paths of sockets | a socket's path has at most 103 bytes |
+//! | `files` | network file systems, the page cache, long paths of sockets | files stay cached; a socket's path has at most 103 bytes |
 //! | `neighbours` | the other processes that work in a folder | from libproc |
 //! | `pages` | huge pages, giving pages back | no huge pages |
 //! | `programs` | sealed programs and orphans, for an upgrade | refuses |

@@ -1,6 +1,8 @@
-//! Folders, and the sockets in them.
+//! Folders, and the files and sockets in them.
 
+use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File};
+use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
@@ -18,6 +20,11 @@ fn is_shared(mounts: &str, directory: &Path) -> bool {
     });
     let nearest = above.max_by_key(|(length, _)| *length);
     nearest.is_some_and(|(_, kind)| ["nfs", "cifs", "smb", "9p", "fuse."].iter().any(|name| kind.starts_with(name)))
+}
+
+/// Takes the written pages of a file out of the page cache.
+pub(crate) fn drop_cached(path: &Path) -> io::Result<()> {
+    Ok(fadvise(File::open(path)?, 0, None, Advice::DontNeed)?)
 }
 
 /// The path of a socket in a folder whose own path may be too long for that. It is valid while `opened`, the folder, is open.

@@ -207,6 +207,10 @@ impl<'a> Loader<'a> {
         }
         if offset < length || file.kind == FileKind::Increment {
             self.load_records(&path, file, offset..length, is_last).await?;
+            // After a failed sync, only the page cache has the end of the last file, until recovery writes it again.
+            if !is_last {
+                disk.drop_cached(&path).await;
+            }
         }
         self.pool.flush().await?;
         self.done_bytes += length;
@@ -263,6 +267,7 @@ impl<'a> Loader<'a> {
             self.feed_rdb(&mut reader, &piece, &shared, length).await?;
             self.progress(read).await?;
         }
+        self.store.disk.drop_cached(path).await;
         Ok(reader.offset())
     }
 

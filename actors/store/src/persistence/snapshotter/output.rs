@@ -5,7 +5,7 @@ use super::queue::SnapshotLength;
 use super::{SnapshotError, SnapshotJob};
 use crate::persistence::Store;
 use crate::shard::snapshot::PIECE;
-use simurgh_kernel::disk::{LogFile, Sync};
+use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
@@ -13,6 +13,7 @@ use simurgh_protocol::planted;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::rdb::write::{RdbOrigin, Replicated};
 use simurgh_storage::snapshot::{RdbDialect, SnapshotFile, SnapshotHeader, SnapshotPiece};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The file is synced after this many bytes, which keeps the final sync short.
@@ -25,7 +26,12 @@ pub enum SnapshotTarget {
 }
 
 enum OpenTarget<'a> {
-    File(&'a str, LogFile),
+    File {
+        path: &'a str,
+        file: LogFile,
+        /// Takes the synced bytes out of the page cache. `None` for a file that is read next.
+        uncaching: Option<Arc<dyn Disk>>,
+    },
     Links(&'a [mpsc::Sender<Vec<u8>>]),
 }
 
@@ -33,10 +39,13 @@ impl OpenTarget<'_> {
     /// Returns an empty buffer for the next piece.
     async fn append(&mut self, bytes: Vec<u8>, sync: Sync, whole: &mut FileChecksum) -> Result<Vec<u8>, SnapshotError> {
         match self {
-            Self::File(path, file) => {
+            Self::File { path, file, uncaching } => {
                 whole.absorb(&bytes);
                 let done = file.append(bytes, sync).await;
                 done.result.map_err(|failure| failed(path, failure))?;
+                if let Some(disk) = uncaching.as_ref().filter(|_| sync == Sync::Data) {
+                    disk.drop_cached(path).await;
+                }
                 Ok(done.buffer)
             }
             Self::Links(links) => {
@@ -71,7 +80,9 @@ impl<'a> SnapshotOutput<'a> {
         let live = store.configuration.current();
         let mut target = match target {
             SnapshotTarget::File(path) => {
-                OpenTarget::File(path, store.disk.create(path).await.map_err(|error| failed(path, error))?)
+                let file = store.disk.create(path).await.map_err(|error| failed(path, error))?;
+                let uncaching = (begun.active.job != SnapshotJob::FullSync).then(|| store.disk.clone());
+                OpenTarget::File { path, file, uncaching }
             }
             SnapshotTarget::Links(links) => OpenTarget::Links(links),
         };
