@@ -1,13 +1,18 @@
 //! Whether the data, or a second copy of it, fits into memory. If it did not, the kernel might kill the process that serves.
 
+use simurgh_kernel::core::available_cores;
 use simurgh_kernel::os::figures;
 use simurgh_protocol::config::{Config, ConfigValues};
-use simurgh_system::container_memory;
+use simurgh_system::{container_memory, core_count};
 
-/// Makes the container's limit of memory bound `maxmemory`.
+/// Makes the container's limit of memory bound `maxmemory`, and logs the defaults that follow from the limits.
 pub fn fit_container(settings: &mut ConfigValues) {
     settings.container = container_memory(&settings.config());
     let config = settings.config();
+    let threads = core_count(&config);
+    if threads < (Config { chosen_memory_bytes: 0, ..config.clone() }).thread_count(available_cores(), None) {
+        tracing::info!("only {threads} threads serve clients, because memory is limited. Set threads to have more");
+    }
     if let Some(container) = settings.container.filter(|_| config.is_max_memory_implied) {
         tracing::info!(
             "the container may use {} bytes, so the server acts as with maxmemory {}, and evicts nothing",

@@ -33,6 +33,7 @@ mod row;
 mod settings;
 mod shared_array;
 mod table;
+mod threads;
 mod transfer;
 mod typed;
 mod user;

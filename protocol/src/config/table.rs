@@ -161,7 +161,7 @@ rows! {
 
     // The process.
 
-    /// How many threads serve clients; 0 means one for each core.
+    /// How many threads serve clients; 0 means one for each processor, and fewer under a low limit of memory.
     Threads => integer("threads", "0", Bounds::new(0, 1024)).own_start_only();
     /// Into how many shards the keys are divided; 0 means the default for the number of threads.
     Shards => integer("shards", "0", Bounds::new(0, crate::SHARDS_MAX as i64)).own_start_only();

@@ -51,7 +51,7 @@ pub struct Config {
     pub client_output_buffer_limits: OutputLimits,
     /// Up to which size collections are packed.
     pub packing: Packing,
-    /// How many threads; 0 means one for each core.
+    /// How many threads; 0 means the default. See [`Config::thread_count`].
     pub threads: u32,
     /// How many shards; 0 means the default.
     pub shards: u32,
@@ -95,6 +95,8 @@ pub struct Config {
     pub http_console: ConsoleAccess,
     /// How much memory the data may use, by `maxmemory` and the container's limit; 0 means no limit.
     pub max_memory_bytes: u64,
+    /// `maxmemory` as it is set, whatever the container allows.
+    pub chosen_memory_bytes: u64,
     /// Only the container limits the memory. Nobody has asked for eviction then, whatever the policy is.
     pub is_max_memory_implied: bool,
     /// The name of the storage engine, if there is one.
@@ -249,6 +251,7 @@ impl ConfigValues {
             enable_protected_configs: self.chosen(ConfigKey::EnableProtectedConfigs, &Permission::BY_NAME),
             http_console: self.chosen(ConfigKey::HttpConsole, &ConsoleAccess::BY_NAME),
             max_memory_bytes: self.container.map_or(chosen_memory, |container| container.bound(chosen_memory)),
+            chosen_memory_bytes: chosen_memory,
             is_max_memory_implied: self.container.is_some() && chosen_memory == 0,
             storage_engine: Some(self.choice(ConfigKey::StorageEngine)).filter(|name| *name != "none"),
             engine_max_bytes: self.number(ConfigKey::EngineMaxSize),

@@ -118,15 +118,10 @@ pub fn start_node_with<'a>(
     })
 }
 
-/// The number of threads that serve clients: `threads`, or one for each processor that they may use.
+/// The number of threads that serve clients, for a node that starts now.
 #[must_use]
 pub fn core_count(config: &Config) -> usize {
-    let listed = config.pinned_processors.as_ref().map(Vec::len).filter(|count| *count > 0);
-    if config.threads == 0 {
-        core::available_cores().min(listed.unwrap_or(usize::MAX))
-    } else {
-        config.threads as usize
-    }
+    config.thread_count(core::available_cores(), simurgh_kernel::process::container_memory_limit())
 }
 
 async fn open_configured_engine(options: &NodeOptions) -> Result<Option<OpenedEngine>, RecoveryError> {

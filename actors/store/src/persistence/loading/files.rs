@@ -105,8 +105,8 @@ impl<'a> Loader<'a> {
     /// Begins to load into `shards`.
     pub async fn start(store: &'a Arc<Store>, shards: Vec<Shard>) -> Result<Self, RecoveryError> {
         let context = LoadContext::of(store);
-        let config = &context.live.config;
-        let workers = if config.threads == 0 { core::available_cores() } else { config.threads as usize };
+        let container_bytes = context.live.settings.container.map(|container| container.limit_bytes);
+        let workers = context.live.config.thread_count(core::available_cores(), container_bytes);
         let mut pool = WorkerPool::start(&context, workers)?;
         pool.deal_out(shards).await?;
         Ok(Self {
