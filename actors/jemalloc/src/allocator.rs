@@ -115,8 +115,12 @@ fn report_exhaustion() {
 #[unsafe(export_name = "_rjem_malloc_conf")]
 static MALLOC_CONF: Option<&'static c_char> = Some(CONF_START);
 
-/// On macOS jemalloc would complain that there are no huge pages.
-const CONF: &CStr = if IS_LINUX { c"thp:always,metadata_thp:auto,narenas:2" } else { c"narenas:2" };
+/// On macOS jemalloc would complain that there are no huge pages. With `cache_oblivious`, each allocation from 16 KiB on would take a page more.
+const CONF: &CStr = if IS_LINUX {
+    c"thp:always,metadata_thp:auto,narenas:2,cache_oblivious:false"
+} else {
+    c"narenas:2,cache_oblivious:false"
+};
 // SAFETY: a C string has at least its NUL byte.
 const CONF_START: &c_char = unsafe { &*CONF.as_ptr() };
 

@@ -40,7 +40,8 @@ impl Suspension {
     }
 }
 
-/// While one exists, memory that the process touches for the first time gets small pages. Existing huge pages stay.
+/// While one exists, memory that the process touches for the first time gets small pages, and the kernel merges none into huge
+/// ones. Existing huge pages stay.
 #[derive(Debug)]
 #[must_use = "huge pages are used again when the guard is dropped"]
 pub struct SmallPages(());

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
-pub use source::{about, container_memory_limit, cpu_times, main_thread_cpu_times, resident_bytes};
+pub use source::{about, anonymous_bytes, container_memory_limit, cpu_times, main_thread_cpu_times, resident_bytes};
 
 /// Processor time in seconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -89,6 +89,11 @@ mod source {
         figures::resident_bytes()
     }
 
+    /// The part of [`resident_bytes`] that belongs to no file.
+    pub fn anonymous_bytes() -> u64 {
+        figures::anonymous_bytes()
+    }
+
     /// The bytes beyond which the kernel kills the process, if a container has less than the machine.
     pub fn container_memory_limit() -> Option<u64> {
         figures::container_memory_limit()
@@ -137,6 +142,10 @@ mod source {
     use super::{About, CpuTimes};
 
     pub fn resident_bytes() -> u64 {
+        0
+    }
+
+    pub fn anonymous_bytes() -> u64 {
         0
     }
 

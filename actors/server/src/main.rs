@@ -51,8 +51,7 @@ fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     // An upgrade and `local-cluster` start processes with a role as the first argument.
     let role = std::env::args_os().nth(1).unwrap_or_default();
     if role == upgrade::successor::FLAG {
-        drop(small_pages);
-        return serve::serve_as_successor();
+        return serve::serve_as_successor(small_pages);
     }
     if role == upgrade::stand_in::FLAG {
         drop(small_pages);

@@ -110,10 +110,10 @@ async fn run(
 }
 
 /// Takes over from the old process of an upgrade, and serves.
-pub fn serve_as_successor() -> anyhow::Result<ExitCode> {
+pub fn serve_as_successor(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     let ended = core::run(async {
         let mut link = PredecessorLink::open()?;
-        let (process, stops, running) = link.take_over().await?;
+        let (process, stops, running) = link.take_over(small_pages).await?;
         banner(&process.config, &process.folder);
         let files = RuntimeFiles::inherited(&process.config);
         serve_until_end(process, stops, files, running, Some(link))

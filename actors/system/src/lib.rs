@@ -19,6 +19,7 @@ mod sampling;
 
 pub use lifecycle::container::container_memory;
 pub use lifecycle::handover;
+pub use lifecycle::page_size::forbids_huge_pages;
 pub use lifecycle::preflight::Preflight;
 pub use lifecycle::{NodeOptions, Running, StartError, core_count, start_node, start_node_with};
 pub use listener::pause_accepting;

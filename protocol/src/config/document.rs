@@ -19,7 +19,8 @@ A value can come from five places. A later place overrides an earlier one:
 
 `simurgh --print-config` shows every value and where it came from. `simurgh check-config redis.conf` lists what would
 stop the start (exit code 1) and what has no effect. Sizes take units: `1k` is 1000 bytes and `1kb` is 1024. An unknown
-directive stops the start. Defaults are those of Redis 8.2, except that `appendonly` and `aof-timestamp-enabled` are `yes`.
+directive stops the start. Defaults are those of Redis 8.2, except that `appendonly` and `aof-timestamp-enabled` are `yes`, and
+`disable-thp` is `no`.
 Files may have any line ends and a byte order mark. With the mark, they may be UTF-16. A zero byte is refused.
 
 A variable that names no setting, such as `SIMURGH_VERSION`, gets a warning. Such a variable stops the start if its name is close

@@ -230,8 +230,8 @@ rows! {
     OomScoreAdj => choice("oom-score-adj", "no", &["no", "yes", "relative", "absolute"]).no_meaning("the score is left to the service manager");
     /// The scores of the out-of-memory killer.
     OomScoreAdjValues => special("oom-score-adj-values", "0 200 800", ConfigKind::OomScores).no_meaning("the score is left to the service manager");
-    /// Switch transparent huge pages off.
-    DisableThp => switch("disable-thp", "yes").start_only().no_meaning("nothing forks, so huge pages cause no copying");
+    /// Never use transparent huge pages, from which a large keyspace is read faster. The default of Redis is `yes`, because it forks.
+    DisableThp => switch("disable-thp", "no").start_only();
     /// Pins each thread that serves clients to one of these processors, such as `0-7:2,9`. `threads 0` then means one
     /// thread for each listed processor.
     ServerCpulist => text("server-cpulist", "").aliases(&["server_cpulist"]).start_only();

@@ -26,7 +26,7 @@ fn refused(name: &str, value: &str) -> String {
 #[test]
 fn every_directive_of_redis_is_in_the_table_and_gives_its_default() {
     // Names and defaults as Redis 8.2.3 answers `CONFIG GET *`; where ours differ on purpose the row stands below.
-    let differing = ["aof-timestamp-enabled", "appendonly", "dir"];
+    let differing = ["aof-timestamp-enabled", "appendonly", "dir", "disable-thp"];
     let defaults = include_str!("defaults_redis_8_2_3.txt");
     assert_eq!(defaults.lines().count(), 205);
     let settings = ConfigValues::default();

@@ -28,6 +28,7 @@ pub const EXCUSES: &[(&str, &str)] = &[
     ("logfile", "it concerns the process, not the node"),
     ("log-format", "it concerns the process, not the node"),
     ("syslog-*", "it concerns the process, not the node"),
+    ("disable-thp", "it concerns the process, not the node"),
     ("core-dump-memory", "it concerns the process, not the node"),
     ("shutdown-on-sigint", "SIGINT is not simulated"),
     ("bind-source-addr", "a simulated machine has one address"),

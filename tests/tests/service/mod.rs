@@ -29,6 +29,7 @@ mod network;
 mod passwords;
 mod process;
 mod redis_names;
+mod resident_memory;
 mod script_limits;
 mod search;
 mod search_memory;

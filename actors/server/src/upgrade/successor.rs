@@ -7,11 +7,12 @@ use crate::{allocator, logging, secrets};
 use anyhow::Context as _;
 use simurgh_kernel::channel::{BlockingSender, ProcessChannel};
 use simurgh_kernel::disk::DirectoryLock;
+use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::net::inherited;
 use simurgh_kernel::{core, service, time};
 use simurgh_protocol::config::ConfigValues;
-use simurgh_system::Running;
 use simurgh_system::handover::{HandoverRecord, NodeImage, RecordSink, Standby, settings_of_record};
+use simurgh_system::{Running, forbids_huge_pages};
 use simurgh_tools::release::check_release;
 use simurgh_tools::sources::path_of;
 use std::fs::File;
@@ -67,11 +68,14 @@ impl PredecessorLink {
     }
 
     /// Returns once this process serves.
-    pub async fn take_over(&mut self) -> anyhow::Result<(ServerProcess, StopRequests, Running)> {
-        self.receive_all().await.inspect_err(|error| self.sink.tell(&["failed", &format!("{error:#}")]))
+    pub async fn take_over(
+        &mut self,
+        small_pages: SmallPages,
+    ) -> anyhow::Result<(ServerProcess, StopRequests, Running)> {
+        self.receive_all(small_pages).await.inspect_err(|error| self.sink.tell(&["failed", &format!("{error:#}")]))
     }
 
-    async fn receive_all(&mut self) -> anyhow::Result<(ServerProcess, StopRequests, Running)> {
+    async fn receive_all(&mut self, small_pages: SmallPages) -> anyhow::Result<(ServerProcess, StopRequests, Running)> {
         self.sink.tell(&["hello", PROTOCOL, &std::process::id().to_string(), env!("CARGO_PKG_VERSION")]);
         let (process, settings) = self.receive_process().await?;
         let hash_seed = self.channel.receive().await?.text(1).parse()?;
@@ -81,8 +85,10 @@ impl PredecessorLink {
         secrets::hide(&settings);
         allocator::start_background_thread();
         time::prepare();
-        let (mut image, lock) =
-            self.receive_image(NodeImage::empty(process.node_options(settings)?, hash_seed)?).await?;
+        let options = process.node_options(settings)?;
+        // The data arrives before the timer runs that chooses the size of pages.
+        let _small_pages = forbids_huge_pages(&options.settings).then_some(small_pages);
+        let (mut image, lock) = self.receive_image(NodeImage::empty(options, hash_seed)?).await?;
         let paused =
             image.take_over(process.node_options(image.settings.clone())?, lock, Some(self.sink.clone())).await?;
         self.sink.tell(&["resuming"]);

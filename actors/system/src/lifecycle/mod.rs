@@ -12,7 +12,7 @@ mod gathering;
 pub mod handover;
 mod idle;
 mod liveness;
-mod page_size;
+pub mod page_size;
 pub mod preflight;
 mod starting;
 mod stop;

@@ -1,31 +1,75 @@
-//! Keeps a small server, and one in a container, on small pages.
+//! Decides when the heap gets huge pages.
 //!
-//! Memory on huge pages becomes resident two megabytes at a time, in each arena of the allocator. That is nothing beside a large
-//! keyspace, which is read much faster from them, but it can double a small one.
+//! A large keyspace is read much faster from them, but they take memory in two ways. Memory becomes resident two megabytes at a time,
+//! in each arena of the allocator, which can double a small keyspace. And Linux's `khugepaged` fills every such range again in which
+//! one page is in use, without the allocator's knowing. So huge pages are for a heap that is large, and has given little back.
 
 use simurgh_kernel::huge_pages::SmallPages;
+use simurgh_kernel::process;
 use simurgh_node::Node;
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
 
 /// Huge pages begin once this much memory is in use.
-const HUGE_FROM_BYTES: usize = 16 << 20;
-/// Under a `maxmemory` of up to this size they never begin.
-const SMALL_LIMIT_BYTES: u64 = 64 << 20;
+const HUGE_FROM_BYTES: usize = 256 << 20;
+/// They end when so large a share of the heap has been freed, or is resident without being in use.
+const SLACK_SHARE: usize = 16;
+/// What is resident beside the allocator's pages anyway, such as stacks.
+const OTHER_BYTES: usize = 16 << 20;
+
+/// Whether these settings forbid huge pages. The kernel counts a whole one against a container, and the allocator knows only of its
+/// used part.
+#[must_use]
+pub fn forbids_huge_pages(settings: &ConfigValues) -> bool {
+    settings.on(ConfigKey::DisableThp) || settings.container.is_some()
+}
 
 #[derive(Debug, Default)]
-pub(super) struct PageSize(Option<SmallPages>);
+pub(super) struct PageSize {
+    small_pages: Option<SmallPages>,
+    /// The most that was in use since the heap was last small.
+    peak_bytes: usize,
+}
 
 impl PageSize {
     /// Applies to the memory that is first touched from now on.
     pub fn choose(&mut self, node: &Node) {
         let Some(allocator) = node.store.memory.allocator else { return };
-        let live = node.configuration.current();
-        let is_small = (1..=SMALL_LIMIT_BYTES).contains(&live.config.max_memory_bytes);
-        // The kernel counts a whole huge page against a container, and the allocator knows only of its used part.
-        let is_limited = is_small || live.settings.container.is_some();
-        if is_limited || (allocator.page_bytes)() < HUGE_FROM_BYTES {
-            self.0.get_or_insert_with(SmallPages::begin);
+        let is_forbidden = forbids_huge_pages(&node.configuration.current().settings);
+        if !is_forbidden && self.is_large_and_dense((allocator.page_bytes)(), || process::anonymous_bytes() as usize) {
+            self.small_pages = None;
         } else {
-            self.0 = None;
+            self.small_pages.get_or_insert_with(SmallPages::begin);
         }
+    }
+
+    /// The peak shows freed memory before the kernel has filled any. It misses memory that one arena frees while another grows, which
+    /// the resident bytes show.
+    fn is_large_and_dense(&mut self, used_bytes: usize, resident_bytes: impl FnOnce() -> usize) -> bool {
+        if used_bytes < HUGE_FROM_BYTES {
+            self.peak_bytes = 0;
+            return false;
+        }
+        self.peak_bytes = self.peak_bytes.max(used_bytes);
+        let bytes_max = used_bytes + used_bytes / SLACK_SHARE;
+        self.peak_bytes <= bytes_max && resident_bytes() <= bytes_max + OTHER_BYTES
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn huge_pages_are_for_a_large_heap_that_has_given_little_back() {
+        let mut size = PageSize::default();
+        let mut is_huge = |used: usize, resident: usize| size.is_large_and_dense(used << 20, || resident << 20);
+        assert!(!is_huge(255, 255));
+        assert!(is_huge(1000, 1030));
+        assert!(!is_huge(1000, 1100), "the kernel has filled too much");
+        assert!(is_huge(950, 980));
+        assert!(!is_huge(900, 900), "a tenth is freed");
+        assert!(is_huge(990, 1000), "it is in use again");
+        assert!(!is_huge(10, 10));
+        assert!(is_huge(300, 310), "new data after a flush");
     }
 }

@@ -5,6 +5,7 @@ use super::{NodeOptions, StartError, cold_timer, core_count, cron};
 use crate::listener::serve_sockets;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
+use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::net::{Address, Listener};
 use simurgh_kernel::{blocking, processors, time};
 use simurgh_log::fresh_id;
@@ -109,6 +110,9 @@ impl StartingNode {
         let (node, supervisor) = (&self.node, &self.node.store.supervisor);
         self.listeners.spawn(supervisor.task(services::SOCKETS, serve_sockets(node.clone(), node.listening.begin())));
         self.listeners.spawn(supervisor.restarting(services::TIMER, node.clone(), cron::run));
+        // The timer's first step chooses the size of pages. No huge page may come before it.
+        let small_pages = SmallPages::begin();
+        self.listeners.spawn(async move { drop(small_pages) });
         node.listening.add(sockets);
         Ok(())
     }

@@ -20,10 +20,21 @@ fn parse_kilobytes(text: &str, name: &str) -> Option<u64> {
 }
 
 pub(crate) fn resident_bytes() -> u64 {
+    resident_and_shared_bytes().0
+}
+
+pub(crate) fn anonymous_bytes() -> u64 {
+    let (resident, shared) = resident_and_shared_bytes();
+    resident.saturating_sub(shared)
+}
+
+fn resident_and_shared_bytes() -> (u64, u64) {
     let mut line = [0; 128];
     let length = File::open("/proc/self/statm").and_then(|mut file| file.read(&mut line)).unwrap_or(0);
-    let pages = str::from_utf8(&line[..length]).ok().and_then(|line| line.split(' ').nth(1)?.parse::<u64>().ok());
-    pages.unwrap_or(0) * super::pages::page_bytes()
+    let line = str::from_utf8(&line[..length]).unwrap_or_default();
+    let pages = |field| line.split(' ').nth(field).and_then(|count| count.parse::<u64>().ok()).unwrap_or(0);
+    let page_bytes = super::pages::page_bytes();
+    (pages(1) * page_bytes, pages(2) * page_bytes)
 }
 
 pub(crate) fn machine_memory() -> u64 {

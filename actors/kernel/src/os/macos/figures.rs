@@ -37,6 +37,11 @@ pub(crate) fn resident_bytes() -> u64 {
     task.map_or(0, |task| task.pti_resident_size)
 }
 
+/// With the pages of files. Only the choice of huge pages asks, which macOS lacks.
+pub(crate) fn anonymous_bytes() -> u64 {
+    resident_bytes()
+}
+
 pub(crate) fn machine_memory() -> u64 {
     setting(c"hw.memsize").try_into().map_or(0, u64::from_ne_bytes)
 }

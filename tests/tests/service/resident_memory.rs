@@ -1,0 +1,84 @@
+//! Resident memory follows the data: huge pages, freed memory, and the cost of threads.
+#![cfg(target_os = "linux")]
+
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask_ok, connect, start, wait_until};
+use simurgh_tests::server::Server;
+use std::ops::Range;
+
+const NO_FILES: [&str; 4] = ["--appendonly", "no", "--save", ""];
+
+/// A number of the process's status. Reading it does not wake an idle server.
+fn status_number(server: &Server, field: &str) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", server.process_id().unwrap())).unwrap();
+    let value = status.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':')).unwrap();
+    value.trim().trim_end_matches(" kB").parse().unwrap()
+}
+
+fn anonymous_kibibytes(server: &Server) -> u64 {
+    status_number(server, "RssAnon")
+}
+
+/// While this is false, the kernel neither hands out huge pages nor fills the ranges around used ones.
+fn may_have_huge_pages(server: &Server) -> bool {
+    status_number(server, "THP_enabled") == 1
+}
+
+fn store_megabytes(client: &mut TestClient, keys: Range<usize>) {
+    let value = "x".repeat(1_000_000);
+    for key in keys {
+        ask_ok(client, &["SET", &key.to_string(), &value]);
+    }
+}
+
+fn delete(client: &mut TestClient, keys: impl Iterator<Item = usize>) {
+    for key in keys {
+        ask_ok(client, &format!("DEL {key}"));
+    }
+}
+
+/// Returns once a whole round of the timer has passed, which chooses the size of pages. Only the timer removes this key.
+fn wait_for_timer(client: &mut TestClient) {
+    ask_ok(client, "SELECT 1");
+    for _ in 0..2 {
+        ask_ok(client, "SET mark 1 PX 1");
+        wait_until("the timer removes the key", || ask_ok(client, "DBSIZE") == "0");
+    }
+    ask_ok(client, "SELECT 0");
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn huge_pages_begin_with_a_large_heap_and_end_when_a_part_is_freed() {
+    let server = start(&NO_FILES);
+    let mut client = connect(&server);
+    store_megabytes(&mut client, 0..200);
+    wait_for_timer(&mut client);
+    assert!(!may_have_huge_pages(&server));
+    store_megabytes(&mut client, 200..360);
+    wait_until("huge pages begin", || may_have_huge_pages(&server));
+    delete(&mut client, (0..360).step_by(5));
+    ask_ok(&mut client, "MEMORY PURGE");
+    wait_for_timer(&mut client);
+    assert!(!may_have_huge_pages(&server), "the kernel may fill the freed pages again");
+}
+
+#[test]
+fn disable_thp_keeps_a_large_heap_on_small_pages() {
+    let server = start(&[&NO_FILES[..], &["--disable-thp", "yes"]].concat());
+    let mut client = connect(&server);
+    store_megabytes(&mut client, 0..300);
+    wait_for_timer(&mut client);
+    assert!(!may_have_huge_pages(&server));
+}
+
+#[test]
+fn an_unused_thread_takes_about_half_a_mebibyte() {
+    let [few, many] = ["2", "34"].map(|threads| {
+        let server = start(&["--threads", threads]);
+        ask_ok(&mut connect(&server), "PING");
+        anonymous_kibibytes(&server)
+    });
+    let each = many.saturating_sub(few) / 32;
+    assert!(each < 700, "a thread takes {each} KiB");
+}
