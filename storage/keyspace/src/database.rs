@@ -20,7 +20,7 @@ use crate::expiry_index::{ExpiryItem, ITEM_BYTES};
 use crate::feed::Feed;
 use crate::inner_expiries::InnerExpiries;
 use crate::key_expiries::KeyExpiries;
-use crate::key_sizes::{Bin, PartSizes, bin_of};
+use crate::key_sizes::{Bin, KeySizes, PartSizes, bin_of};
 use crate::labels::{SeriesLabels, labels_of};
 use crate::prefix_sizes::PrefixSizes;
 use crate::recently_evicted::RecentlyEvicted;
@@ -211,12 +211,14 @@ impl Database {
         if self.entries.groups.is_empty() {
             self.entries.groups = vec![0; slots.div_ceil(GROUP)];
         }
-        if !self.begins_sparse {
-            self.sizes.make_whole();
-        } else if self.entries.len < Knob::SparseKeys.or(SPARSE_KEYS_MAX.min(slots / SLOTS_PER_KEY)) {
+        if self.begins_sparse && self.entries.len < Knob::SparseKeys.or(SPARSE_KEYS_MAX.min(slots / SLOTS_PER_KEY)) {
             return;
         }
         self.entries.tables.make_dense(slots, SlotTable::default);
+        // With few shards the histogram, which is quicker, is small beside the tables.
+        if self.entries.tables.bytes() >= size_of::<KeySizes>() {
+            self.sizes.make_whole();
+        }
         self.expiries.count_tables(&self.entries);
     }
 

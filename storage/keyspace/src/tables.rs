@@ -135,6 +135,8 @@ impl Tables {
         if self.get_sparse(slot).is_none() {
             // Keys that come and go would otherwise leave a table in every slot.
             self.sparse.retain(|(_, table)| table.len() > 0);
+            // Most of these lists have one or two tables, and there is one for each database in each shard.
+            self.sparse.reserve_exact(1);
             self.sparse.insert(self.position(slot), (slot, SlotTable::default()));
         }
         let at = self.position(slot);
