@@ -15,10 +15,10 @@ use crate::random::SeededRandom;
 /// Holds shards until the node is asked to end.
 pub async fn hold_now_and_then(node: Arc<Node>, busy: Busy, seed: u64) {
     let mut random = SeededRandom::of(seed, &format!("busy shards from {} on", time::monotonic_ns()));
-    while busy.hold_us_max > 0 && !node.store.shutdown.is_asked() {
+    while busy.hold_us_max > 0 && !node.store().shutdown().is_asked() {
         time::sleep(Duration::from_micros(random.below(busy.pause_us_max))).await;
-        let some = ShardSet::of_bits(random.bits() & random.bits()) & node.store.shards.all();
-        let all = random.chance(8).then(|| node.store.shards.all());
+        let some = ShardSet::of_bits(random.bits() & random.bits()) & node.store().shards().all();
+        let all = random.chance(8).then(|| node.store().shards().all());
         let Some(held) = try_hold(&node, all.unwrap_or(some)) else { continue };
         if random.chance(2) {
             for _ in 0..random.below(20) {
@@ -42,5 +42,5 @@ pub fn hold_for(node: &crate::world::SimNode, span: Duration, seed: u64) {
 
 /// Takes these shards if they are idle, as a request would.
 pub fn try_hold(node: &Node, shards: ShardSet) -> Option<ShardHold<'_>> {
-    node.store.shards.simulated_locks()?.try_hold(shards)
+    node.store().shards().simulated_locks()?.try_hold(shards)
 }

@@ -63,7 +63,7 @@ pub fn cat(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
 
 fn commands(client: &Client) -> impl Iterator<Item = &'static CommandSpec> + use<> {
     let built_in = top_level().iter().flat_map(|spec| std::iter::once(spec).chain(spec.subcommands)).copied();
-    built_in.chain(client.node.scripting.plugins().table.specs())
+    built_in.chain(client.node.scripting().plugins().table.specs())
 }
 
 fn hexadecimal(bytes: &[u8]) -> String {
@@ -160,8 +160,8 @@ fn change_users(
     edit: impl FnOnce(&mut ConfigValues) -> Result<Option<usize>, CommandError>,
 ) -> Result<(), CommandError> {
     // The view comes first, because its users are in force before it is published.
-    if let Some(view) = client.node.group.view() {
-        let before = client.node.configuration.current();
+    if let Some(view) = client.node.group().view() {
+        let before = client.node.configuration().current();
         let mut settings = before.settings.clone();
         let count = edit(&mut settings)?;
         if admits_members(&client.node, &before.settings.users) && !admits_members(&client.node, &settings.users) {
@@ -222,12 +222,12 @@ pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 pub fn save(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (path, node) = (acl_file(client)?, client.node.clone());
     let write = move || {
-        let _alone = node.configuration.saving.lock();
-        let live = node.configuration.current();
+        let _alone = node.configuration().saving.lock();
+        let live = node.configuration().current();
         let users = live.settings.users.clone();
         let written = process::replace_file(&path, &live.settings.acl_file_text());
         let written = written.inspect(|()| last_guard::record(&live.settings));
-        written.map(|()| node.group.note_stored_users(users)).map_err(|error| {
+        written.map(|()| node.group().note_stored_users(users)).map_err(|error| {
             tracing::warn!("ACL SAVE failed: {}: {error}. The file and its folder must be writable", path.display());
             CommandError::Owned(format!("ERR There was an error trying to save the ACLs: {error}"))
         })

@@ -51,7 +51,7 @@ pub fn unblock(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
         _ => return Err(super::wrong_subcommand(args, "CLIENT")),
     };
     let id = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
-    let other = u64::try_from(id).ok().and_then(|id| client.node.clients.get(id));
+    let other = u64::try_from(id).ok().and_then(|id| client.node.clients().get(id));
     client.reply.integer(i64::from(other.is_some_and(|other| other.interrupt(ending) || other.unblock(ending))));
     Ok(())
 }
@@ -144,7 +144,7 @@ pub fn pause(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
     };
     let (lasts_ms, now_ms) = (timeout_ms(args.at(2))?, clock_ms());
     lasts_ms.checked_add(client.batch.now_ms).ok_or(CommandError::Text("ERR timeout is out of range"))?;
-    client.node.store.pause.begin(wanted, now_ms.saturating_add(lasts_ms), now_ms);
+    client.node.store().pause().begin(wanted, now_ms.saturating_add(lasts_ms), now_ms);
     client.reply.ok();
     Ok(())
 }
@@ -152,10 +152,10 @@ pub fn pause(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 /// CLIENT UNPAUSE.
 pub fn unpause(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     // The other cores resume their clients later than this reply. Until then nobody may take them for blocked.
-    if !client.node.store.pause.is_fenced() {
-        client.node.clients.all().iter().for_each(|other| other.note_paused(false));
+    if !client.node.store().pause().is_fenced() {
+        client.node.clients().all().iter().for_each(|other| other.note_paused(false));
     }
-    client.node.store.pause.end();
+    client.node.store().pause().end();
     client.reply.ok();
     Ok(())
 }

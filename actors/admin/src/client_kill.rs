@@ -15,11 +15,11 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let filter = if args.len() == 3 {
         Filter::at_address(args.at(2))
     } else {
-        Filter::of_kill(args, client.node.store.layout.databases)?.among(&client.live().settings.users)?
+        Filter::of_kill(args, client.node.store().layout().databases)?.among(&client.live().settings.users)?
     };
     client.publish();
     let (mut killed, mut kills_itself) = (0, false);
-    for other in filter.select(&client.node.clients, client.shared.id, client.batch.now_ms) {
+    for other in filter.select(client.node.clients(), client.shared.id, client.batch.now_ms) {
         killed += 1;
         if other.id == client.shared.id {
             kills_itself = true;

@@ -71,14 +71,14 @@ fn argument_bytes(args: &Args<'_>) -> usize {
 }
 
 fn chosen(client: &Client, args: &Args<'_>) -> Result<Vec<Arc<ClientShared>>, CommandError> {
-    let clients = &client.node.clients;
+    let clients = client.node.clients();
     let begins_with_ids = args.len() > 3 && args.is(2, "ID");
     let ids: Vec<i64> = args.from(3).map_while(parse_i64).collect();
     if begins_with_ids && ids.len() == args.len() - 3 {
         // One line for each id, in the order given.
         return Ok(ids.iter().filter_map(|id| u64::try_from(*id).ok().and_then(|id| clients.get(id))).collect());
     }
-    let filter = Filter::of_list(args, client.node.store.layout.databases)
+    let filter = Filter::of_list(args, client.node.store().layout().databases)
         .and_then(|filter| filter.among(&client.live().settings.users));
     let is_no_id = begins_with_ids && (ids.is_empty() || filter == Err(CommandError::Syntax));
     let filter = if is_no_id { Err(CommandError::Text("ERR Invalid client ID")) } else { filter }?;

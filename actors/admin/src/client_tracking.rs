@@ -33,7 +33,7 @@ impl<'a> Options<'a> {
                 index += 1;
                 let id = parse_i64(args.at(index)).ok_or(CommandError::NotAnInteger)?;
                 redirect = u64::try_from(id).unwrap_or(0);
-                if client.node.clients.get(redirect).is_none() {
+                if client.node.clients().get(redirect).is_none() {
                     return Err(CommandError::Text("ERR The client ID you want redirect to does not exist"));
                 }
             } else if args.is(index, "PREFIX") && index + 1 < args.len() {
@@ -77,9 +77,9 @@ pub fn tracking(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         options.check(client.shared.tracking.get())?;
         let node = client.node.clone();
         if options.mode.has(TrackingFlags::BCAST) {
-            node.observers.tracking.check_prefixes(&client.shared, &options.prefixes)?;
+            node.observers().tracking.check_prefixes(&client.shared, &options.prefixes)?;
         }
-        node.observers.tracking.begin(&client.shared, options.mode, options.redirect, &options.prefixes);
+        node.observers().tracking.begin(&client.shared, options.mode, options.redirect, &options.prefixes);
         client.session.caching.tracks_reads = !options.mode.has(TrackingFlags::BCAST);
         client.effects.watching = true;
     } else {
@@ -91,7 +91,7 @@ pub fn tracking(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
 
 /// Stops the client's tracking.
 pub(crate) fn end(client: &mut Client) {
-    client.node.observers.tracking.end(&client.shared);
+    client.node.observers().tracking.end(&client.shared);
     (client.session.caching.tracks_reads, client.session.caching.is_opted) = (false, false);
 }
 
@@ -138,7 +138,7 @@ pub fn trackinginfo(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Sha
         ("noloop", mode.has(TrackingFlags::NOLOOP)),
         ("broken_redirect", mode.has(TrackingFlags::BROKEN)),
     ];
-    let prefixes = client.node.observers.tracking.prefixes_of(&client.shared);
+    let prefixes = client.node.observers().tracking.prefixes_of(&client.shared);
     let reply = &mut client.reply;
     reply.map(3);
     reply.bulk(b"flags");

@@ -7,8 +7,8 @@ use simurgh_storage::Shards;
 
 /// Calls `with` for the commands that the node has now.
 pub(super) fn with_catalog<R>(client: &mut Client, with: impl FnOnce(Catalog<'_>, &mut Reply) -> R) -> R {
-    let plugins = client.node.scripting.plugins().table.specs();
-    with(Catalog { renames: &client.node.configuration.renames, plugins: &plugins }, &mut client.reply)
+    let plugins = client.node.scripting().plugins().table.specs();
+    with(Catalog { renames: &client.node.configuration().renames, plugins: &plugins }, &mut client.reply)
 }
 
 /// COMMAND.

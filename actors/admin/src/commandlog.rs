@@ -20,20 +20,20 @@ pub(super) fn wanted(word: &[u8]) -> Result<usize, CommandError> {
 
 /// Answers the newest entries of a kind.
 pub(super) fn write_entries(client: &mut Client, kind: CommandLogKind, wanted: usize) {
-    let log = client.node.stats.command_logs.lock(kind);
+    let log = client.node.stats().command_logs.lock(kind);
     client.reply.array(wanted.min(log.entries.len()));
     log.entries.iter().take(wanted).for_each(|entry| write_entry(entry, &mut client.reply));
 }
 
 /// Answers how many entries a kind has.
 pub(super) fn write_len(client: &mut Client, kind: CommandLogKind) {
-    let count = client.node.stats.command_logs.lock(kind).entries.len();
+    let count = client.node.stats().command_logs.lock(kind).entries.len();
     client.reply.count(count);
 }
 
 /// Forgets the entries of a kind.
 pub(super) fn forget(client: &mut Client, kind: CommandLogKind) {
-    client.node.stats.command_logs.lock(kind).entries.clear();
+    client.node.stats().command_logs.lock(kind).entries.clear();
     client.reply.ok();
 }
 

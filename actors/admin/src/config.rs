@@ -41,7 +41,7 @@ const SECRET_IS_FIXED: &str =
 /// CONFIG GET pattern \[pattern ...\].
 pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let patterns: Vec<&[u8]> = args.from(2).collect();
-    let found = client.node.configuration.current().settings.get(&patterns);
+    let found = client.node.configuration().current().settings.get(&patterns);
     let is_secret = |name: &[u8]| ConfigKey::named(name).is_some_and(|key| key.row().secret);
     if found.iter().any(|(name, value)| !value.is_empty() && is_secret(name)) {
         let bytes_max = found.iter().map(|(name, value)| name.len() + value.len() + 3 * FRAMING_BYTES_MAX).sum();
@@ -56,18 +56,18 @@ pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
 pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let words: Vec<&[u8]> = args.from(2).collect();
     let node = client.node.clone();
-    let alone = node.configuration.changing.lock();
+    let alone = node.configuration().changing.lock();
     let is_local = client.shared.address.remote.is_local();
-    let change = node.configuration.current().settings.change(&words, is_local).map_err(refusal)?;
+    let change = node.configuration().current().settings.change(&words, is_local).map_err(refusal)?;
     if !client.session.rules.is_nested && change.named.iter().all(|key| is_about_sockets(*key)) {
         drop(alone);
         return set_sockets(client, SecretWords::new(words.iter().map(|word| word.to_vec()).collect()));
     }
     check_aof(&node, &change).map_err(refusal)?;
     let switches_aof = change.changed.contains(&ConfigKey::AppendOnly);
-    let undo = switches_aof.then(|| words_of(&node.configuration.current().settings, &change.changed));
+    let undo = switches_aof.then(|| words_of(&node.configuration().current().settings, &change.changed));
     let names_import_mode = change.named.contains(&ConfigKey::ImportMode);
-    put_in_force(&node, &node.store.shards.of_command(shards), change).map_err(refusal)?;
+    put_in_force(&node, &node.store().shards().of_command(shards), change).map_err(refusal)?;
     if names_import_mode {
         super::import::note_mode_set_by(client);
     }
@@ -93,7 +93,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
 pub(crate) fn put_in_force(node: &Arc<Node>, _all: &AllShards<'_>, change: ConfigChange) -> Result<(), SetError> {
     let effects = effects_of(&change);
     PreparedChange::of(change)?.apply(node)?;
-    effects.into_iter().for_each(|(effect, _)| perform(node, effect, &node.configuration.current().config));
+    effects.into_iter().for_each(|(effect, _)| perform(node, effect, &node.configuration().current().config));
     Ok(())
 }
 
@@ -119,14 +119,14 @@ fn is_about_sockets(key: ConfigKey) -> bool {
 
 /// CONFIG SET of keys about sockets, while other clients go on. It begins again if one of them changes the configuration.
 fn set_sockets(client: &mut Client, words: SecretWords) -> Result<(), CommandError> {
-    let before = client.node.configuration.current();
+    let before = client.node.configuration().current();
     let borrowed: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
     let change = before.settings.change(&borrowed, client.shared.address.remote.is_local()).map_err(refusal)?;
     let prepare = move || PreparedChange::of(change);
     call_blocking(client, prepare, move |client, prepared| {
         let node = client.node.clone();
-        let alone = node.configuration.changing.lock();
-        if !Arc::ptr_eq(&before, &node.configuration.current()) {
+        let alone = node.configuration().changing.lock();
+        if !Arc::ptr_eq(&before, &node.configuration().current()) {
             drop(alone);
             return set_sockets(client, words);
         }
@@ -172,13 +172,13 @@ impl PreparedChange {
 
     /// Binds the addresses, which may still fail, and puts the change in force. The caller holds `Configuration::changing`.
     fn apply(self, node: &Arc<Node>) -> Result<(), SetError> {
-        if node.store.log.status().is_in_group && !self.change.changed.is_empty() {
+        if node.store().log().status().is_in_group && !self.change.changed.is_empty() {
             check_password_change(node, &self.change)?;
             let moves = self.addresses.as_ref().map(|(_, key)| *key);
             let secrets_of = |settings: &ConfigValues| {
                 (settings.secret(ConfigKey::GroupSecret), settings.secret(ConfigKey::GroupSecondSecret))
             };
-            let (first, second) = secrets_of(&node.configuration.current().settings);
+            let (first, second) = secrets_of(&node.configuration().current().settings);
             let is_prepared = second.is_some() && secrets_of(&self.change.settings) == (second, first);
             let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key) && !is_prepared);
             let name = Some(ConfigKey::GroupName).filter(|key| self.change.changed.contains(key));
@@ -196,24 +196,24 @@ impl PreparedChange {
             }
         }
         if let Some((addresses, key)) = &self.addresses {
-            node.listening.listen_at(addresses).map_err(|error| cannot_listen(*key, &error))?;
+            node.listening().listen_at(addresses).map_err(|error| cannot_listen(*key, &error))?;
         }
         if let Some(tls) = self.tls {
             if let Some(loaded) = &tls {
                 loaded.log_warnings();
             }
-            node.tls.replace(tls);
+            node.tls().replace(tls);
         }
         if !self.change.is_empty {
-            let before = node.configuration.current();
+            let before = node.configuration().current();
             warn_of_lost_effects(&before.settings, &self.change.settings);
-            node.configuration.replace(self.change.settings);
+            node.configuration().replace(self.change.settings);
             if self.change.changed.iter().any(|key| key.row().secret) {
                 // An idle client would keep the old settings, and so the old password, until its next request.
-                node.clients.all().iter().for_each(|client| client.inbox.send(ConnectionMessage::UserChanged));
+                node.clients().all().iter().for_each(|client| client.inbox.send(ConnectionMessage::UserChanged));
             }
-            if let Some(engine) = &node.store.engine {
-                engine.follow_change(&before.config, &node.configuration.current().config);
+            if let Some(engine) = node.store().engine() {
+                engine.follow_change(&before.config, &node.configuration().current().config);
             }
         }
         Ok(())
@@ -231,12 +231,12 @@ fn warn_of_lost_effects(before: &ConfigValues, after: &ConfigValues) {
 
 /// Once a group keeps the user `default`, its rules replace `requirepass` at every start. So `requirepass` may only follow them.
 fn check_password_change(node: &Node, change: &ConfigChange) -> Result<(), SetError> {
-    let map = node.group.view().and_then(|view| view.map.clone());
+    let map = node.group().view().and_then(|view| view.map.clone());
     if !change.changed.contains(&ConfigKey::RequirePass) || !map.is_some_and(|map| map.users.contains_key(DEFAULT_USER))
     {
         return Ok(());
     }
-    let before = node.configuration.current();
+    let before = node.configuration().current();
     if before.settings.users.default_user().line() == change.settings.users.default_user().line() {
         return Ok(());
     }
@@ -264,25 +264,25 @@ fn cannot_listen(key: ConfigKey, error: &BindError) -> SetError {
 
 /// The part of an effect that follows once the new configuration is in force.
 fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
-    let log = &node.store.log;
+    let log = node.store().log();
     match effect {
-        ConfigEffect::SetFsync if node.store.log.status().is_in_group => log.tell(LogEvent::durability_of(config)),
+        ConfigEffect::SetFsync if node.store().log().status().is_in_group => log.tell(LogEvent::durability_of(config)),
         ConfigEffect::SetFsync if log.status().mode != FsyncMode::Off => log.tell(LogEvent::ModeSet(mode_of(config))),
-        ConfigEffect::SetTimestamps => node.store.set_timestamps(config.aof_tells_time),
+        ConfigEffect::SetTimestamps => node.store().set_timestamps(config.aof_tells_time),
         ConfigEffect::LimitClients => {
-            node.clients.enforce_limits(&node.configuration.current());
-            node.store.log.tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(config)));
+            node.clients().enforce_limits(&node.configuration().current());
+            node.store().log().tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(config)));
         }
-        ConfigEffect::ConfigureLog => node.process.configure_log.into_iter().for_each(|configure| configure(config)),
+        ConfigEffect::ConfigureLog => node.process().configure_log.into_iter().for_each(|configure| configure(config)),
         ConfigEffect::SwitchAof | ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
     }
 }
 
 /// The append-only file begins with a base of the current data, and records every change from then on.
 fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
-    client.node.store.enable_aof(&client.node.store.shards.of_command(shards));
+    client.node.store().enable_aof(&client.node.store().shards().of_command(shards));
     // Half of a transaction must not be part of the base.
-    let may_begin = !client.session.rules.is_nested && client.node.store.log.status().stage == AofStage::Scheduled;
+    let may_begin = !client.session.rules.is_nested && client.node.store().log().status().stage == AofStage::Scheduled;
     if !may_begin || begin(client, shards, SnapshotJob::Rewrite).is_none() {
         tracing::info!("The append-only file starts when the running snapshot, transaction or load has ended");
     }
@@ -290,15 +290,15 @@ fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
 
 /// The append-only file ends behind the commands that preceded this one.
 fn stop_aof(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let marking = client.node.store.mark_log_given_up();
+    let marking = client.node.store().mark_log_given_up();
     if client.session.rules.is_nested {
-        client.node.store.disable_aof(&client.node.store.shards.of_command(shards));
+        client.node.store().disable_aof(&client.node.store().shards().of_command(shards));
         simurgh_kernel::core::spawn(marking);
         client.reply.ok();
         return Ok(());
     }
     client.commit_so_far(shards);
-    client.node.store.disable_aof(&client.node.store.shards.of_command(shards));
+    client.node.store().disable_aof(&client.node.store().shards().of_command(shards));
     LateReply::start(client, GivenUp::Never, marking, |client, ()| {
         client.reply.ok();
         Ok(())
@@ -319,7 +319,7 @@ fn check_aof(node: &Node, change: &ConfigChange) -> Result<(), SetError> {
     };
     let cause = match probed {
         Err(error) if error.kind() != ErrorKind::Unsupported => error.to_string(),
-        _ if node.store.log.status().stage == AofStage::Failed => {
+        _ if node.store().log().status().stage == AofStage::Failed => {
             "its last rewrite has failed, and BGREWRITEAOF tries again".to_owned()
         }
         _ => return Ok(()),
@@ -331,25 +331,26 @@ fn check_aof(node: &Node, change: &ConfigChange) -> Result<(), SetError> {
 /// Waits until the file is created. If it cannot be, `undo` takes the whole CONFIG SET back.
 async fn confirm_aof(node: Arc<Node>, undo: SecretWords) -> Result<(), CommandError> {
     wait_while(node.clone(), &[AofStage::Opening]).await;
-    let has_failed = || node.store.log.status().stage == AofStage::Failed && !node.store.log.status().is_stalled;
+    let has_failed =
+        || node.store().log().status().stage == AofStage::Failed && !node.store().log().status().is_stalled;
     if !has_failed() {
         return Ok(());
     }
-    let all = node.store.shards.suspend().await;
-    let _alone = node.configuration.changing.lock();
+    let all = node.store().shards().suspend().await;
+    let _alone = node.configuration().changing.lock();
     if !has_failed() {
         return Ok(());
     }
     let undo: Vec<&[u8]> = undo.iter().map(Vec::as_slice).collect();
-    let change = node.configuration.current().settings.change(&undo, true);
+    let change = node.configuration().current().settings.change(&undo, true);
     change.and_then(|change| put_in_force(&node, &all, change)).map_err(refusal)?;
-    node.store.disable_aof(&all);
+    node.store().disable_aof(&all);
     Err(refusal(SetError::failed(ConfigKey::AppendOnly, AOF_FAILED)))
 }
 
 /// CONFIG REWRITE: the file brought up to date, in one step.
 pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let Some(path) = client.node.process.config_file.clone() else {
+    let Some(path) = client.node.process().config_file.clone() else {
         return Err(CommandError::Text("ERR The server is running without a config file"));
     };
     let node = client.node.clone();
@@ -358,7 +359,7 @@ pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
 }
 
 fn rewrite_file(node: &Node, path: &Path) -> Result<(), CommandError> {
-    let _alone = node.configuration.saving.lock();
+    let _alone = node.configuration().saving.lock();
     let old = match process::read_file(path) {
         Ok(old) => Secret::from(old),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Secret::default(),
@@ -366,12 +367,12 @@ fn rewrite_file(node: &Node, path: &Path) -> Result<(), CommandError> {
     };
     simurgh_protocol::text::decode(&old)
         .map_err(|error| CommandError::Owned(format!("ERR Rewriting config file: {error}")))?;
-    let live = node.configuration.current();
+    let live = node.configuration().current();
     reconcile_acl_file(&live.settings)?;
     replace_file(path, &Secret::from(rewritten(&old, &live.settings)))?;
     last_guard::record(&live.settings);
     if live.settings.filled(ConfigKey::AclFile).is_none() {
-        node.group.note_stored_users(live.settings.users.clone());
+        node.group().note_stored_users(live.settings.users.clone());
     }
     tracing::info!(file = %path.display(), "CONFIG REWRITE executed with success");
     Ok(())
@@ -396,10 +397,10 @@ fn replace_file(path: &Path, text: &[u8]) -> Result<(), CommandError> {
 /// CONFIG RESETSTAT.
 pub fn resetstat(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = &client.node;
-    node.stats.reset();
-    node.stats.commands.reset();
-    node.stats.samples.reset();
-    for index in 0..node.store.layout.shards {
+    node.stats().reset();
+    node.stats().commands.reset();
+    node.stats().samples.reset();
+    for index in 0..node.store().layout().shards {
         shards.shard(index).stats = simurgh_storage::ShardStats::default();
     }
     client.reply.ok();

@@ -57,7 +57,7 @@ pub fn select(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
         return Err(CommandError::Text("ERR value is out of range, value must between -2147483648 and 2147483647"));
     }
     match usize::try_from(index) {
-        Ok(index) if index < client.node.store.layout.databases => client.session.database = index,
+        Ok(index) if index < client.node.store().layout().databases => client.session.database = index,
         _ => return Err(CommandError::DatabaseOutOfRange),
     }
     client.reply.ok();
@@ -72,7 +72,7 @@ pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
     super::client_tracking::end(client);
     if client.session.is_monitor {
         let shared = client.shared.clone();
-        client.node.observers.monitors.remove(&shared);
+        client.node.observers().monitors.remove(&shared);
         client.session.is_monitor = false;
     }
     client.session.database = 0;
@@ -163,7 +163,7 @@ fn greet(client: &mut Client) {
     number_field(reply, "proto", protocol);
     number_field(reply, "id", client.shared.id);
     text_field(reply, "mode", mode);
-    text_field(reply, "role", if client.node.store.replication.is_replica() { "replica" } else { "master" });
+    text_field(reply, "role", if client.node.store().replication().is_replica() { "replica" } else { "master" });
     reply.bulk(b"modules");
     super::module::reply_modules(reply);
 }

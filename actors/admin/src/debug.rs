@@ -32,7 +32,7 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     }
     let name = args.at(1).to_ascii_uppercase();
     let replaces_data = name == b"RELOAD" && args.len() > 2 || name == b"POPULATE";
-    if replaces_data && client.node.store.log.status().is_in_group {
+    if replaces_data && client.node.store().log().status().is_in_group {
         return Err(CommandError::Text("ERR this would change the data of one node behind the back of its group"));
     }
     match (name.as_slice(), args.len()) {
@@ -68,37 +68,37 @@ fn act(client: &mut Client, name: &[u8], args: &Args<'_>, shards: &mut dyn Shard
         (b"LOG", 3) => tracing::warn!("DEBUG LOG: {}", String::from_utf8_lossy(args.at(2))),
         (b"POPULATE", 3..=5) => inspect::populate(client, args, shards)?,
         (b"AUDIT", 2) => audit(client, shards)?,
-        (b"CHANGE-REPL-ID", 2) if node.store.log.status().is_in_group => {
+        (b"CHANGE-REPL-ID", 2) if node.store().log().status().is_in_group => {
             return Err(CommandError::Text("ERR the replication id of a group names its epoch, so it cannot change"));
         }
-        (b"CHANGE-REPL-ID", 2) => node.store.log.tell_stream(StreamEvent::HistoryForgotten),
+        (b"CHANGE-REPL-ID", 2) => node.store().log().tell_stream(StreamEvent::HistoryForgotten),
         (b"REPLICATE", 3..) => {
             let words: Vec<_> = args.from(2).collect();
-            node.store.log.append_transient(Some(client.session.database), &words);
+            node.store().log().append_transient(Some(client.session.database), &words);
         }
-        (b"STOP-SUPERVISOR", 2) => node.store.supervisor.stop(),
+        (b"STOP-SUPERVISOR", 2) => node.store().supervisor().stop(),
         (b"PANIC-TASK", 3) => panic_task(client, args.at(2))?,
-        (b"SET-ACTIVE-EXPIRE", 3) => node.debug.expiry_paused.store(!flag(args.at(2)), Relaxed),
-        (b"PAUSE-CRON", 3) => node.debug.cron_paused.store(flag(args.at(2)), Relaxed),
-        (b"SET-DISABLE-DENY-SCRIPTS", 3) => node.scripting.looks_at_server.store(flag(args.at(2)), Relaxed),
+        (b"SET-ACTIVE-EXPIRE", 3) => node.debug().expiry_paused.store(!flag(args.at(2)), Relaxed),
+        (b"PAUSE-CRON", 3) => node.debug().cron_paused.store(flag(args.at(2)), Relaxed),
+        (b"SET-DISABLE-DENY-SCRIPTS", 3) => node.scripting().looks_at_server.store(flag(args.at(2)), Relaxed),
         (b"SET-SKIP-CHECKSUM-VALIDATION", 3) => {
-            node.configuration.debug(|debugged| debugged.any_sum = flag(args.at(2)));
+            node.configuration().debug(|debugged| debugged.any_sum = flag(args.at(2)));
             client.session.refresh();
         }
         (b"QUICKLIST-PACKED-THRESHOLD", 3) => {
             let bytes = memory_of(args.at(2)).filter(|bytes| *bytes < u64::from(u32::MAX));
             let bytes = bytes.ok_or(LIST_PLAIN_RANGE)?;
-            node.configuration.debug(|debugged| debugged.list_plain = Some(bytes).filter(|bytes| *bytes > 0));
+            node.configuration().debug(|debugged| debugged.list_plain = Some(bytes).filter(|bytes| *bytes > 0));
             client.session.refresh();
         }
         (b"REPLYBUFFER", 4) if args.is(2, "RESIZING") => {
-            node.debug.keeps_reply_buffers.store(!flag(args.at(3)), Relaxed);
+            node.debug().keeps_reply_buffers.store(!flag(args.at(3)), Relaxed);
         }
         (b"REPLYBUFFER", 4) => {
             return Err(CommandError::Text("ERR reply buffers have no peak to be forgotten by a timer"));
         }
         (b"SLOTMIGRATION", 4) if args.is(2, "PREVENT-PAUSE") => {
-            node.debug.holds_migrations.store(flag(args.at(3)), Relaxed);
+            node.debug().holds_migrations.store(flag(args.at(3)), Relaxed);
         }
         _ => return Err(super::wrong_subcommand(args, "DEBUG")),
     }
@@ -179,7 +179,7 @@ fn sleep(client: &mut Client, seconds: &[u8]) -> Result<(), CommandError> {
     let seconds = parse_f64(seconds).unwrap_or(0.0).max(0.0);
     let duration = Duration::try_from_secs_f64(seconds).map_err(|_| CommandError::NotAFloat)?;
     let until_ns = time::monotonic_ns().saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX));
-    client.node.debug.sleeps_until_ns.fetch_max(until_ns, Relaxed);
+    client.node.debug().sleeps_until_ns.fetch_max(until_ns, Relaxed);
     if !time::stand_still(duration) {
         client.pending.wait_for(async move { time::sleep(duration).await });
     }
@@ -188,7 +188,7 @@ fn sleep(client: &mut Client, seconds: &[u8]) -> Result<(), CommandError> {
 
 /// Audits every shard and every index.
 fn audit(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    for index in 0..client.node.store.layout.shards {
+    for index in 0..client.node.store().layout().shards {
         if let Err(error) = shards.shard(index).audit() {
             let text = format!("ERR shard {index} fails its audit: {error}");
             return Err(CommandError::Repeats(text.as_bytes().into()));
@@ -210,7 +210,7 @@ fn load_anew(client: &mut Client, source: Reload) -> Result<(), CommandError> {
     if client.session.transaction.is_some() || client.session.rules.is_nested {
         return Err(CommandError::Text("ERR DEBUG RELOAD is not allowed between MULTI and EXEC"));
     }
-    let store = client.node.store.clone();
+    let store = client.node.store().clone();
     LateReply::confirm(client, GivenUp::Never, async move {
         simurgh_store::persistence::reload::reload(&store, source).await.map_err(|error| {
             let what = if source == Reload::Log { "AOF files" } else { "RDB dump" };
@@ -282,7 +282,7 @@ fn protocol(kind: &[u8], reply: &mut Reply) -> Result<(), CommandError> {
 }
 
 fn panic_task(client: &Client, name: &[u8]) -> Result<(), CommandError> {
-    let supervisor = &client.node.store.supervisor;
+    let supervisor = client.node.store().supervisor();
     let found = supervisor.figures().find(|figures| figures.running > 0 && figures.service.name.as_bytes() == name);
     supervisor.ask_for_panic(found.ok_or(CommandError::Text("ERR no such task runs. See INFO actors"))?.service);
     Ok(())

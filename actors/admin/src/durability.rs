@@ -39,7 +39,7 @@ fn choice_named(args: &Args<'_>, first: usize) -> Result<Option<DurabilityChoice
 /// Answers with the choice in force, without the part that cannot be kept now.
 fn show(client: &mut Client) {
     let mut choice = client.session.durability.in_force().unwrap_or_default();
-    if client.session.durability.needs_aof() && client.node.store.log.status().stage != AofStage::On {
+    if client.session.durability.needs_aof() && client.node.store().log().status().stage != AofStage::On {
         choice.file = None;
     }
     let words = choice.words().collect::<Vec<_>>().join(" ");
@@ -66,7 +66,7 @@ pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards
         }
         _ => return Err(CommandError::Syntax),
     }
-    if chosen.needs_aof() && client.node.store.log.status().stage.lacks_base() && !client.session.rules.is_nested {
+    if chosen.needs_aof() && client.node.store().log().status().stage.lacks_base() && !client.session.rules.is_nested {
         let base = wait_while(client.node.clone(), &[AofStage::Scheduled, AofStage::Opening, AofStage::Starting]);
         return LateReply::start(client, GivenUp::WhenKilled, base, move |client, ()| choose(client, chosen));
     }
@@ -79,10 +79,10 @@ fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
     if wants_quorum {
         client.shared.has_chosen_quorum.store(true, Relaxed);
     }
-    if wants_quorum && !client.node.store.log.status().is_in_group {
+    if wants_quorum && !client.node.store().log().status().is_in_group {
         return Err(CommandError::Text("ERR durability quorum needs a group, and this server is in none"));
     }
-    let stage = client.node.store.log.status().stage;
+    let stage = client.node.store().log().status().stage;
     if chosen.needs_aof() && stage != AofStage::On {
         return Err(if stage.lacks_base() { AOF_NOT_READY } else { NO_AOF });
     }
@@ -95,9 +95,11 @@ fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
 
 /// Waits until the append-only file has left these stages, or the node stops.
 pub(super) async fn wait_while(node: Arc<Node>, stages: &[AofStage]) {
-    node.store
-        .news
-        .until(Topic::State, || !stages.contains(&node.store.log.status().stage) || node.store.shutdown.is_asked())
+    node.store()
+        .news()
+        .until(Topic::State, || {
+            !stages.contains(&node.store().log().status().stage) || node.store().shutdown().is_asked()
+        })
         .await;
 }
 
@@ -115,7 +117,7 @@ fn wait_for(client: &mut Client, mut wanted: Acknowledged) -> Result<(), Command
         (wanted.position, wanted.offset) = (u64::MAX, u64::MAX);
     } else {
         wanted.position = client.session.durability.last_change;
-        wanted.offset = client.node.store.log.head().last_write;
+        wanted.offset = client.node.store().log().head().last_write;
     }
     if wanted.is_met(&client.node) || client.session.rules.is_nested {
         return wanted.reply(&client.node, &mut client.reply);
@@ -134,8 +136,8 @@ fn wait_for(client: &mut Client, mut wanted: Acknowledged) -> Result<(), Command
 }
 
 fn primary_epoch(client: &Client, refusal: &'static str) -> Result<u64, CommandError> {
-    let epoch = client.node.store.replication.epoch();
-    if client.node.store.replication.is_replica() { Err(CommandError::Text(refusal)) } else { Ok(epoch) }
+    let epoch = client.node.store().replication().epoch();
+    if client.node.store().replication().is_replica() { Err(CommandError::Text(refusal)) } else { Ok(epoch) }
 }
 
 /// WAIT numreplicas timeout.
@@ -158,7 +160,7 @@ pub fn waitaof(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     let deadline_ns = deadline(args, 3)?;
     let epoch =
         primary_epoch(client, "ERR WAITAOF cannot be used with replica instances. Writes to a replica stay local.")?;
-    if local > 0 && client.node.store.log.status().stage == AofStage::Off {
+    if local > 0 && client.node.store().log().status().stage == AofStage::Off {
         return Err(WAITAOF_OFF);
     }
     wait_for(

@@ -93,11 +93,11 @@ pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     if shared_libraries::is_on(client) {
         return shared_libraries::load(client, args.at(args.len() - 1), collision, load_rules(client));
     }
-    let library = node.scripting.libraries().read(&node.scripting, args.at(args.len() - 1), collision);
+    let library = node.scripting().libraries().read(node.scripting(), args.at(args.len() - 1), collision);
     let mut library = library.map_err(|error| error.reply())?;
-    library.functions = register(&node.scripting, &library, load_rules(client)).map_err(|error| error.reply())?;
+    library.functions = register(node.scripting(), &library, load_rules(client)).map_err(|error| error.reply())?;
     let name = library.name.clone();
-    node.scripting.libraries().add(library, collision).map_err(|error| error.reply())?;
+    node.scripting().libraries().add(library, collision).map_err(|error| error.reply())?;
     log_change(client, args.from(0));
     client.reply.bulk(name.as_bytes());
     Ok(())
@@ -108,7 +108,7 @@ pub fn delete(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
     if shared_libraries::is_on(client) {
         return shared_libraries::delete(client, args.at(2));
     }
-    client.node.scripting.libraries().delete(args.at(2)).map_err(|error| error.reply())?;
+    client.node.scripting().libraries().delete(args.at(2)).map_err(|error| error.reply())?;
     log_change(client, args.from(0));
     client.reply.ok();
     Ok(())
@@ -123,16 +123,16 @@ pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
     if shared_libraries::is_on(client) {
         return shared_libraries::replace(client, &Libraries::default());
     }
-    client.node.scripting.libraries().flush();
+    client.node.scripting().libraries().flush();
     log_change(client, args.from(0));
-    tidy_engines(&client.node.scripting);
+    tidy_engines(client.node.scripting());
     client.reply.ok();
     Ok(())
 }
 
 /// FUNCTION DUMP.
 pub fn dump(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let libraries = client.node.scripting.libraries().clone();
+    let libraries = client.node.scripting().libraries().clone();
     let payload = simurgh_storage::rdb::functions::dump(libraries.all().map(|library| &*library.source));
     client.reply.bulk(&payload);
     Ok(())
@@ -143,12 +143,12 @@ pub fn restore(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     at_most(args, 4, "FUNCTION")?;
     let policy = policy(args)?;
     let node = client.node.clone();
-    let libraries = node.scripting.libraries().clone();
-    let restored = libraries.restored(&node.scripting, args.at(2), policy, load_rules(client));
+    let libraries = node.scripting().libraries().clone();
+    let restored = libraries.restored(node.scripting(), args.at(2), policy, load_rules(client));
     if shared_libraries::is_on(client) {
         return shared_libraries::replace(client, &restored.map_err(|error| error.reply())?);
     }
-    *node.scripting.libraries() = restored.map_err(|error| error.reply())?;
+    *node.scripting().libraries() = restored.map_err(|error| error.reply())?;
     // The payload may have a version that a replica refuses, as Redis does with Valkey's.
     let sources = functions::restore(args.at(2)).map_err(|error| CommandError::Owned(error.to_string()))?;
     let payload = functions::dump(sources.iter().map(|source| &**source));
@@ -172,7 +172,7 @@ pub fn list(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         }
         index += 1;
     }
-    let libraries = client.node.scripting.libraries().clone();
+    let libraries = client.node.scripting().libraries().clone();
     let is_wanted = |library: &&std::sync::Arc<Library>| {
         pattern.is_none_or(|pattern| simurgh_protocol::glob::matches_ignoring_case(pattern, library.name.as_bytes()))
     };
@@ -210,8 +210,8 @@ fn write_function(function: &Function, reply: &mut Reply) {
 
 /// FUNCTION STATS.
 pub fn stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let figures = client.node.scripting.figures();
-    let call = client.node.scripting.running.function_call()?;
+    let figures = client.node.scripting().figures();
+    let call = client.node.scripting().running.function_call()?;
     let reply = &mut client.reply;
     reply.map(2);
     reply.bulk(b"running_script");
@@ -236,7 +236,7 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// FUNCTION KILL.
 pub fn kill(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.node.scripting.running.kill(ScriptKind::Function).map_err(NotKilled::error)?;
+    client.node.scripting().running.kill(ScriptKind::Function).map_err(NotKilled::error)?;
     client.reply.ok();
     Ok(())
 }

@@ -20,7 +20,7 @@ const NO_GROUP: CommandError =
     CommandError::Text("ERR this server is in no group. Start it with group-peers, or see GROUP CREATE");
 
 fn view(client: &Client) -> Result<Arc<GroupView>, CommandError> {
-    client.node.group.view().ok_or(NO_GROUP)
+    client.node.group().view().ok_or(NO_GROUP)
 }
 
 fn check_may_wait(client: &Client) -> Result<(), CommandError> {
@@ -39,7 +39,7 @@ pub(super) fn give_order(client: &mut Client, order: Order, count: Option<usize>
 pub(super) fn order_with_reply(client: &mut Client, order: Order, reply: OrderReply) -> Result<(), CommandError> {
     view(client)?;
     check_may_wait(client)?;
-    let outcome = client.node.group.order(order);
+    let outcome = client.node.group().order(order);
     reply.after(client, outcome)
 }
 
@@ -48,10 +48,10 @@ pub(super) fn order_behind_fence(client: &mut Client, order: Order, fence: Write
     view(client)?;
     check_may_wait(client)?;
     let (node, (answer, outcome)) = (client.node.clone(), oneshot::channel());
-    node.store.pause.raise_fence(fence);
+    node.store().pause().raise_fence(fence);
     core::spawn(async move {
-        let done = node.group.order(order).await;
-        node.store.pause.lift_fence(fence);
+        let done = node.group().order(order).await;
+        node.store().pause().lift_fence(fence);
         if let Ok(done) = done {
             let _ = answer.send(done);
         }
@@ -66,8 +66,8 @@ fn order_across_roles(client: &mut Client, order: Order) -> Result<(), CommandEr
     let node = client.node.clone();
     let (answer, outcome) = oneshot::channel();
     core::spawn(async move {
-        if let Ok(done) = node.group.order(order).await {
-            node.store.replication.tell(RoleMessage::Answer(answer, done));
+        if let Ok(done) = node.group().order(order).await {
+            node.store().replication().tell(RoleMessage::Answer(answer, done));
         }
     });
     OrderReply::Ok.after(client, outcome)
@@ -79,7 +79,7 @@ fn name_at(args: &Args<'_>, index: usize) -> Option<String> {
 
 /// The order to make a group of this node alone, at the address by which the client has reached it.
 fn founding(client: &Client, users: UserChanges) -> Result<Order, CommandError> {
-    let expects_slots = client.node.slots.expects_any();
+    let expects_slots = client.node.slots().expects_any();
     match &client.shared.address.local {
         _ if client.live().settings.on(ConfigKey::GroupArbiter) => {
             Err(CommandError::Text("ERR an arbiter has no data, so it cannot begin a group"))
@@ -116,10 +116,10 @@ pub fn finish_upgrade(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn S
 /// GROUP CREATE. All shards are held, so no other client changes the role or the configuration meanwhile.
 pub fn create(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, order) = (client.node.clone(), founding(client, own_users(&client.live().settings.users))?);
-    if node.store.log.status().is_in_group {
+    if node.store().log().status().is_in_group {
         return Err(CommandError::Text("ERR this server is in a group already, or waits for one. See GROUP STATUS"));
     }
-    if node.store.pause.is_fenced() || node.store.log.stream().is_mirrored {
+    if node.store().pause().is_fenced() || node.store().log().stream().is_mirrored {
         return Err(CommandError::Text("ERR a FAILOVER, an upgrade or a stop is under way. Try again afterwards"));
     }
     check_may_wait(client)?;
@@ -145,7 +145,7 @@ pub fn recover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
 
 /// FAILOVER in a group is a switchover. `target` is the client address of a member.
 pub(super) fn fail_over(client: &mut Client, target: Option<String>) -> Result<(), CommandError> {
-    if client.node.store.replication.is_replica() {
+    if client.node.store().replication().is_replica() {
         return Err(CommandError::Text("ERR FAILOVER is not valid when server is a replica."));
     }
     give_order(client, Order::Switchover(target), None)

@@ -15,7 +15,7 @@ const LAST_SLOT: i64 = 16383;
 
 /// HOTKEYS START METRICS count \[CPU\] \[NET\] \[COUNT k\] \[DURATION seconds\] \[SAMPLE ratio\].
 pub fn start(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (hot_keys, configuration) = (&client.node.stats.hot_keys, &client.node.configuration);
+    let (hot_keys, configuration) = (&client.node.stats().hot_keys, client.node.configuration());
     if hot_keys.running(configuration).is_some()
         || !hot_keys.replace(Some(parse_options(args, client.live().config.cluster.is_some())?), configuration)
     {
@@ -76,8 +76,8 @@ fn parse_metrics(args: &Args<'_>) -> Result<(HotKeyOptions, usize), CommandError
 
 /// HOTKEYS STOP.
 pub fn stop(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if let Some(session) = client.node.stats.hot_keys.running(&client.node.configuration) {
-        session.stop(&client.node.configuration);
+    if let Some(session) = client.node.stats().hot_keys.running(client.node.configuration()) {
+        session.stop(client.node.configuration());
         client.reply.ok();
     } else {
         client.reply.null();
@@ -87,7 +87,7 @@ pub fn stop(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// HOTKEYS RESET.
 pub fn reset(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if !client.node.stats.hot_keys.replace(None, &client.node.configuration) {
+    if !client.node.stats().hot_keys.replace(None, client.node.configuration()) {
         return Err(CommandError::Text("ERR hotkey tracking session in progress, stop tracking first"));
     }
     client.reply.ok();
@@ -96,7 +96,7 @@ pub fn reset(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// HOTKEYS GET.
 pub fn get(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let Some(session) = client.node.stats.hot_keys.latest() else {
+    let Some(session) = client.node.stats().hot_keys.latest() else {
         client.reply.null();
         return Ok(());
     };
@@ -106,7 +106,7 @@ pub fn get(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> R
         let readable = by_database.entry(database).or_insert_with(|| client.session.readable_keys(command, database));
         readable.as_ref().is_none_or(|readable| readable.contains(key))
     };
-    write_results(&session, session.is_running(&client.node.configuration), &mut is_shown, &mut client.reply);
+    write_results(&session, session.is_running(client.node.configuration()), &mut is_shown, &mut client.reply);
     Ok(())
 }
 

@@ -29,8 +29,8 @@ pub fn import_source(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Sha
 
 /// The client's CONFIG SET has named `import-mode`. The caller holds `Configuration::changing`.
 pub(crate) fn note_mode_set_by(client: &Client) {
-    let is_on = client.node.configuration.current().config.import_mode;
-    client.node.has_transient_import.store(is_on && client.shared.wants_transient_import.load(Relaxed), Relaxed);
+    let is_on = client.node.configuration().current().config.import_mode;
+    client.node.set_transient_import(is_on && client.shared.wants_transient_import.load(Relaxed));
 }
 
 /// Ends a transient import mode whose tool is gone.
@@ -38,13 +38,13 @@ pub async fn end_if_abandoned(node: &Arc<Node>) {
     if !is_abandoned(node) {
         return;
     }
-    let all = node.store.shards.suspend().await;
-    let _alone = node.configuration.changing.lock();
+    let all = node.store().shards().suspend().await;
+    let _alone = node.configuration().changing.lock();
     if !is_abandoned(node) {
         return;
     }
-    node.has_transient_import.store(false, Relaxed);
-    let change = node.configuration.current().settings.change(&[b"import-mode", b"no"], true);
+    node.set_transient_import(false);
+    let change = node.configuration().current().settings.change(&[b"import-mode", b"no"], true);
     match change.and_then(|change| put_in_force(node, &all, change)) {
         Ok(()) => tracing::warn!("import-mode has ended, because its tool is gone. The data may be incomplete"),
         Err(error) => tracing::warn!("import-mode stays on, although its tool is gone: {error}"),
@@ -53,9 +53,9 @@ pub async fn end_if_abandoned(node: &Arc<Node>) {
 
 fn is_abandoned(node: &Node) -> bool {
     // The pause of an upgrade takes all connections away, although their clients are still there.
-    if !node.has_transient_import.load(Relaxed) || node.store.pause.is_active() {
+    if !node.has_transient_import() || node.store().pause().is_active() {
         return false;
     }
-    let clients = node.clients.all();
+    let clients = node.clients().all();
     !clients.iter().any(|client| client.wants_transient_import.load(Relaxed) || client.is_import_source.load(Relaxed))
 }

@@ -129,9 +129,9 @@ fn is_wanted(section: &Section, args: &Args<'_>) -> bool {
 }
 
 async fn take_census(connection: &mut dyn Attendant, detail: CensusDetail) -> Option<()> {
-    let store = connection.client().node.store.clone();
+    let store = connection.client().node.store().clone();
     let _exact = Box::pin(store.prepare_figures()).await;
-    let census = Census::take(&store.shards, detail).await;
+    let census = Census::take(store.shards(), detail).await;
     connection.client().pending.census = Some(Box::new(census));
     Some(())
 }
@@ -140,18 +140,18 @@ async fn take_census(connection: &mut dyn Attendant, detail: CensusDetail) -> Op
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
     let is_shown = |section: &Section| match section.name {
-        "Group" => node.store.log.status().is_in_group,
-        "Engine" => node.store.engine.is_some(),
+        "Group" => node.store().log().status().is_in_group,
+        "Engine" => node.store().engine().is_some(),
         "Search" => {
-            !node.store.indexes.index_set().members.is_empty() || (1..args.len()).any(|at| args.is(at, "SEARCH"))
+            !node.store().indexes().index_set().members.is_empty() || (1..args.len()).any(|at| args.is(at, "SEARCH"))
         }
         _ => true,
     };
     let wanted = || SECTIONS.iter().filter(|section| is_wanted(section, args) && is_shown(section));
     let census = match (wanted().filter_map(|section| section.census).max(), client.pending.census.take()) {
         (None, _) => Census::default(),
-        (Some(detail), _) if shards.held().covers(node.store.shards.all()) => {
-            Census::of_held(shards, &node.store.shards.context.last_visits, detail)
+        (Some(detail), _) if shards.held().covers(node.store().shards().all()) => {
+            Census::of_held(shards, &node.store().shards().context.last_visits, detail)
         }
         (Some(_), Some(census)) => *census,
         (Some(detail), None) => {

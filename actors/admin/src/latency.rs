@@ -18,7 +18,7 @@ const ROWS: usize = 4;
 
 /// LATENCY LATEST.
 pub fn latest(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let monitor = client.node.stats.latency();
+    let monitor = client.node.stats().latency();
     client.reply.array(monitor.events.len());
     for (name, event) in &monitor.events {
         let last = event.samples.back().copied().unwrap_or(LatencySample { time_s: 0, millis: 0 });
@@ -39,7 +39,7 @@ fn named<'a>(monitor: &'a LatencyMonitor, name: &[u8]) -> Option<(&'static str, 
 
 /// LATENCY HISTORY event.
 pub fn history(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let monitor = client.node.stats.latency();
+    let monitor = client.node.stats().latency();
     let Some((_, event)) = named(&monitor, args.at(2)) else {
         client.reply.array(0);
         return Ok(());
@@ -55,7 +55,7 @@ pub fn history(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
 
 /// LATENCY RESET \[event ...\].
 pub fn reset(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let mut monitor = client.node.stats.latency();
+    let mut monitor = client.node.stats().latency();
     let before = monitor.events.len();
     if args.len() == 2 {
         monitor.events.clear();
@@ -68,7 +68,7 @@ pub fn reset(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// LATENCY GRAPH event.
 pub fn graph(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let monitor = client.node.stats.latency();
+    let monitor = client.node.stats().latency();
     let Some((name, event)) = named(&monitor, args.at(2)) else {
         return Err(CommandError::repeats("ERR No samples available for event '", args.at(2), "'"));
     };
@@ -128,7 +128,7 @@ fn draw_columns(samples: &[LatencySample], (low, high): (u64, u64), now_s: i64, 
 /// LATENCY DOCTOR.
 pub fn doctor(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let is_on = client.live().config.latency_monitor_milliseconds_least.is_some();
-    let text = explain(&client.node.stats.latency(), is_on, time::wall_ms() / 1000);
+    let text = explain(&client.node.stats().latency(), is_on, time::wall_ms() / 1000);
     client.reply.verbatim("txt", text.as_bytes());
     Ok(())
 }
@@ -174,7 +174,7 @@ fn explain(monitor: &LatencyMonitor, is_on: bool, now_s: i64) -> String {
 
 /// LATENCY HISTOGRAM \[command ...\].
 pub fn histogram(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let plugins = client.node.scripting.plugins();
+    let plugins = client.node.scripting().plugins();
     let mut wanted: Vec<&'static CommandSpec> = Vec::new();
     if args.len() == 2 {
         wanted.extend((0..Command::COUNT).filter_map(Command::spec_at).chain(plugins.table.specs()));
@@ -188,7 +188,7 @@ pub fn histogram(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards)
     let mut found = Vec::new();
     for spec in wanted {
         let Some(command) = spec.command else { continue };
-        let (calls, histogram) = client.node.stats.commands.histogram(command);
+        let (calls, histogram) = client.node.stats().commands.histogram(command);
         if calls > 0 {
             found.push((spec.name, calls, histogram));
         }

@@ -58,7 +58,7 @@ pub fn usage(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
 
 /// MEMORY MALLOC-STATS.
 pub fn malloc_stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    match client.node.store.memory.allocator {
+    match client.node.store().memory().allocator {
         Some(allocator) => client.reply.verbatim("txt", (allocator.report)().as_bytes()),
         None => client.reply.bulk(NO_ALLOCATOR.as_bytes()),
     }
@@ -67,23 +67,23 @@ pub fn malloc_stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Sha
 
 /// MEMORY PURGE.
 pub fn purge(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.node.store.memory.purge();
+    client.node.store().memory().purge();
     client.reply.ok();
     Ok(())
 }
 
 /// The memory of the process, whose keys, values and search indexes take `dataset` bytes.
 pub(super) fn process_memory(node: &Node, dataset: u64) -> MemoryReading {
-    let scripts = node.scripting.figures();
-    let exempt = node.store.exempt_memory();
-    node.store.memory.reading(MemoryCounters {
+    let scripts = node.scripting().figures();
+    let exempt = node.store().exempt_memory();
+    node.store().memory().reading(MemoryCounters {
         bytes: [
             dataset,
-            node.clients.memory.load(Relaxed).cast_unsigned(),
+            node.clients().memory.load(Relaxed).cast_unsigned(),
             (exempt.buffer_bytes + exempt.histogram_bytes) as u64,
             scripts.script_engine + scripts.function_engine + scripts.scripts + scripts.libraries,
         ],
-        lazy_frees: [node.stats.lazyfree_pending.load(Relaxed), node.stats.lazyfreed_objects.get()],
+        lazy_frees: [node.stats().lazyfree_pending.load(Relaxed), node.stats().lazyfreed_objects.get()],
     })
 }
 
@@ -115,8 +115,8 @@ impl Picture {
 fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
     let node = &client.node;
     let mut databases = BTreeMap::<usize, usize>::new();
-    let mut entries = node.store.memory.index_bytes();
-    for index in 0..node.store.layout.shards {
+    let mut entries = node.store().memory().index_bytes();
+    for index in 0..node.store().layout().shards {
         let shard = shards.shard(index);
         entries += shard.bytes();
         for (number, database) in shard.used_databases() {
@@ -128,11 +128,11 @@ fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
     let used = figures.map_or(entries, |figures| node.used_memory(figures.allocated));
     Picture {
         used,
-        peak: node.store.memory.peak(used),
-        startup: node.store.memory.startup_bytes(),
-        clients: usize::try_from(node.clients.memory.load(Relaxed)).unwrap_or(0),
-        client_count: node.clients.len(),
-        log: node.store.log.memory().buffers,
+        peak: node.store().memory().peak(used),
+        startup: node.store().memory().startup_bytes(),
+        clients: usize::try_from(node.clients().memory.load(Relaxed)).unwrap_or(0),
+        client_count: node.clients().len(),
+        log: node.store().log().memory().buffers,
         tables: keys * TABLE_BYTES_PER_KEY,
         keys,
         databases: databases.into_iter().collect(),
@@ -149,13 +149,13 @@ fn ratio(part: usize, whole: usize) -> f64 {
 pub fn stats(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let picture = look(client, shards);
     let figures = picture.allocator;
-    let scripts = client.node.scripting.figures();
+    let scripts = client.node.scripting().figures();
     let bytes = |count: u64| usize::try_from(count).unwrap_or(usize::MAX);
     let numbers = [
         ("peak.allocated", picture.peak),
         ("total.allocated", picture.used),
         ("startup.allocated", picture.startup),
-        ("replication.backlog", client.node.store.log.memory().backlog),
+        ("replication.backlog", client.node.store().log().memory().backlog),
         ("replica.fullsync.buffer", 0),
         ("clients.slaves", 0),
         ("clients.normal", picture.clients),

@@ -17,7 +17,7 @@ pub fn monitor(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
         return Ok(());
     }
     client.session.is_monitor = true;
-    client.node.observers.monitors.add(&client.shared);
+    client.node.observers().monitors.add(&client.shared);
     client.reply.ok();
     Ok(())
 }

@@ -44,7 +44,7 @@ fn confirm(client: &mut Client, word: &str, kind: SubscriptionKind, name: Option
 fn begin(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(), CommandError> {
     let node = client.node.clone();
     for name in args.from(1) {
-        node.observers.pubsub.subscribe(&node.store.layout.hasher, kind, name, &client.shared);
+        node.observers().pubsub.subscribe(&node.store().layout().hasher, kind, name, &client.shared);
         client.session.is_subscriber = true;
         confirm(client, words(kind).0, kind, Some(name));
     }
@@ -58,7 +58,7 @@ fn end(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(
     let named: Vec<&[u8]> =
         if args.len() > 1 { args.from(1).collect() } else { all.iter().map(|name| &name[..]).collect() };
     for name in &named {
-        if node.observers.pubsub.unsubscribe(&node.store.layout.hasher, kind, name, &client.shared) {
+        if node.observers().pubsub.unsubscribe(&node.store().layout().hasher, kind, name, &client.shared) {
             client.reply.take_pushes_first(&client.session, &client.pending);
         }
         confirm(client, words(kind).1, kind, Some(name));
@@ -73,7 +73,7 @@ fn end(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(
 /// Ends every subscription without confirmations, for RESET.
 pub(crate) fn reset(client: &mut Client) {
     if client.session.is_subscriber {
-        client.node.observers.pubsub.unsubscribe_all(&client.node.store.layout.hasher, &client.shared);
+        client.node.observers().pubsub.unsubscribe_all(&client.node.store().layout().hasher, &client.shared);
         client.session.is_subscriber = false;
         client.reply.take_pushes_first(&client.session, &client.pending);
     }
@@ -136,8 +136,8 @@ pub fn spublish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -
 /// In a cluster, passes a message on to the nodes that the change stream does not bring it to.
 fn relay(client: &mut Client, args: &Args<'_>, is_sharded: bool) -> Result<(), CommandError> {
     let is_in_cluster = client.live().config.cluster.is_some() && !client.session.rules.is_relayed;
-    let Some(routes) = is_in_cluster.then(|| client.node.slots.routes()).flatten() else { return Ok(()) };
-    let (map, replication) = (&routes.assignment.map, &client.node.store.replication);
+    let Some(routes) = is_in_cluster.then(|| client.node.slots().routes()).flatten() else { return Ok(()) };
+    let (map, replication) = (&routes.assignment.map, client.node.store().replication());
     let (is_for_others, is_for_own, epoch) =
         (!is_sharded && map.groups.len() > 1, replication.is_replica(), replication.epoch());
     if !is_for_others && !is_for_own {
@@ -150,7 +150,7 @@ fn relay(client: &mut Client, args: &Args<'_>, is_sharded: bool) -> Result<(), C
     let embargo = client.publisher().embargo.filter(|_| waits).map(|embargo| (embargo, epoch));
     let frame = relay::encode(map.id, is_sharded, args.at(1), args.at(2));
     let (bytes, bytes_max) = (frame.len(), client.live().settings.number(ConfigKey::ClusterLinkSendbufLimit));
-    client.node.group.messages.push(OutgoingMessage { frame, is_for_others, is_for_own, embargo }, bytes, bytes_max);
+    client.node.group().messages.push(OutgoingMessage { frame, is_for_others, is_for_own, embargo }, bytes, bytes_max);
     Ok(())
 }
 
@@ -159,7 +159,7 @@ type Send = fn(&Observers, &simurgh_protocol::config::Config, &[u8], &[u8], &Pub
 /// Replies with the number of receivers, and returns it.
 fn send(client: &mut Client, args: &Args<'_>, send: Send) -> usize {
     let sender = client.message_publisher();
-    let published = send(&client.node.observers, &client.live().config, args.at(1), args.at(2), &sender);
+    let published = send(client.node.observers(), &client.live().config, args.at(1), args.at(2), &sender);
     if published.to_sender {
         client.reply.pushes.expect();
     }
@@ -170,7 +170,7 @@ fn send(client: &mut Client, args: &Args<'_>, send: Send) -> usize {
 fn list(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(), CommandError> {
     at_most(args, 3, "PUBSUB")?;
     let pattern = args.get(2).map(Glob::new);
-    let names = client.node.observers.pubsub.names(kind, pattern.as_ref());
+    let names = client.node.observers().pubsub.names(kind, pattern.as_ref());
     bulk_array(&mut client.reply, names);
     Ok(())
 }
@@ -178,7 +178,7 @@ fn list(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<
 fn numbers(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(), CommandError> {
     client.reply.array((args.len() - 2) * 2);
     for name in args.from(2) {
-        let count = client.node.observers.pubsub.subscribers(&client.node.store.layout.hasher, kind, name);
+        let count = client.node.observers().pubsub.subscribers(&client.node.store().layout().hasher, kind, name);
         number_field(&mut client.reply, name, count);
     }
     Ok(())
@@ -206,7 +206,7 @@ pub fn shardnumsub(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shard
 
 /// PUBSUB NUMPAT: different patterns, however many listen to each.
 pub fn numpat(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.count(client.node.observers.pubsub.count(SubscriptionKind::Pattern));
+    client.reply.count(client.node.observers().pubsub.count(SubscriptionKind::Pattern));
     Ok(())
 }
 

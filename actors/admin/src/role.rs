@@ -12,8 +12,8 @@ use simurgh_store::role::{ReplicaStage, ReplicationPeers, UpstreamStage};
 
 /// ROLE.
 pub fn role(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (store, reply) = (&client.node.store, &mut client.reply);
-    let (peers, offset) = (store.replication.peers(), store.log.head().offset as i64);
+    let (store, reply) = (client.node.store(), &mut client.reply);
+    let (peers, offset) = (store.replication().peers(), store.log().head().offset as i64);
     if let Some(upstream) = &peers.upstream {
         reply.array(5);
         reply.bulk(b"slave");
@@ -31,7 +31,7 @@ pub fn role(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
     }
     reply.array(3);
     reply.bulk(b"master");
-    reply.integer(if store.log.has_backlog() { offset } else { 0 });
+    reply.integer(if store.log().has_backlog() { offset } else { 0 });
     reply.array(peers.online().count());
     for replica in peers.online() {
         reply.array(3);
@@ -47,10 +47,10 @@ pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
     if client.live().config.cluster.is_some() {
         return Err(CommandError::Text("ERR REPLICAOF not allowed in cluster mode."));
     }
-    if client.node.store.log.status().is_in_group {
+    if client.node.store().log().status().is_in_group {
         return Err(CommandError::Text("ERR REPLICAOF not allowed in a group, which chooses its own primary."));
     }
-    if client.node.store.replication.peers().role().is_failing_over() {
+    if client.node.store().replication().peers().role().is_failing_over() {
         return Err(CommandError::Text("ERR REPLICAOF not allowed while failing over."));
     }
     if args.is(1, "NO") && args.is(2, "ONE") {
@@ -61,7 +61,7 @@ pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
     let port = parse_i64(args.at(2)).and_then(|port| port.try_into().ok());
     let port = port.ok_or(CommandError::Text("ERR Invalid master port"))?;
     let primary = HostPort { host: String::from_utf8_lossy(args.at(1)).into_owned(), port };
-    if client.node.store.replication.peers().upstream.as_ref().is_some_and(|old| old.address.is_same(&primary)) {
+    if client.node.store().replication().peers().upstream.as_ref().is_some_and(|old| old.address.is_same(&primary)) {
         client.reply.simple("OK Already connected to specified master");
     } else {
         change_role(client, shards, RoleEvent::FollowAsked(primary));
@@ -71,7 +71,7 @@ pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
 }
 
 fn change_role(client: &Client, shards: &mut dyn Shards, event: RoleEvent) {
-    role::handle_now(&client.node, &client.node.store.shards.of_command(shards), event);
+    role::handle_now(&client.node, &client.node.store().shards().of_command(shards), event);
 }
 
 /// Promotes the node in the middle of a hold of all shards.
@@ -85,7 +85,7 @@ pub(super) fn promote(client: &mut Client, shards: &mut dyn Shards) {
 
 /// FAILOVER \[TO host port \[FORCE\]\] \[ABORT\] \[TIMEOUT milliseconds\].
 pub fn failover(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (node, replication) = (&client.node, &client.node.store.replication);
+    let (node, replication) = (&client.node, client.node.store().replication());
     if args.len() == 2 && args.is(1, "ABORT") {
         if !replication.peers().role().is_failing_over() {
             return Err(CommandError::Text("ERR No failover in progress."));
@@ -94,14 +94,14 @@ pub fn failover(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -
         client.choose_expiry();
     } else {
         let order = parse_failover(args)?;
-        if node.store.log.status().is_in_group {
+        if node.store().log().status().is_in_group {
             if order.is_forced || order.deadline_ns.is_some() {
                 return Err(CommandError::Text("ERR FAILOVER in a group takes neither FORCE nor TIMEOUT."));
             }
             return super::group::fail_over(client, order.target.map(|target| target.to_string()));
         }
         check_failover(&order, &replication.peers()).map_err(CommandError::Text)?;
-        if node.scripting.plugins_version() != 0 && may_choose_foreign(&order, &replication.peers()) {
+        if node.scripting().plugins_version() != 0 && may_choose_foreign(&order, &replication.peers()) {
             return Err(CommandError::Text("ERR FAILOVER to Redis or Valkey would lose the values of plug-ins."));
         }
         change_role(client, shards, RoleEvent::FailoverAsked(order));

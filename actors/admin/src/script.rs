@@ -35,12 +35,12 @@ pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 /// SCRIPT LOAD script.
 pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let digest = sha1_hex(args.at(2));
-    let known = client.node.scripting.cache().get(&digest);
+    let known = client.node.scripting().cache().get(&digest);
     let script = match known {
         Some(script) => script,
         None => read(client, &digest, args.at(2))?,
     };
-    client.node.scripting.cache().keep(&digest, script);
+    client.node.scripting().cache().keep(&digest, script);
     client.reply.bulk(digest.as_bytes());
     Ok(())
 }
@@ -49,7 +49,7 @@ pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
 pub fn exists(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.reply.array(args.len() - 2);
     for word in args.from(2) {
-        let is_kept = digest_of(word).is_some_and(|digest| client.node.scripting.cache().has(&digest));
+        let is_kept = digest_of(word).is_some_and(|digest| client.node.scripting().cache().has(&digest));
         client.reply.integer(i64::from(is_kept));
     }
     Ok(())
@@ -57,7 +57,7 @@ pub fn exists(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// SCRIPT SHOW sha1, as in Valkey: the script's text.
 pub fn show(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let found = client.node.scripting.script_by_digest(args.at(2)).ok_or(NO_SCRIPT)?;
+    let found = client.node.scripting().script_by_digest(args.at(2)).ok_or(NO_SCRIPT)?;
     found.note_use();
     client.reply.bulk(&found.script.source);
     Ok(())
@@ -69,15 +69,15 @@ pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
     if !is_known {
         return Err(CommandError::Text("ERR SCRIPT FLUSH only support SYNC|ASYNC option"));
     }
-    client.node.scripting.cache().flush();
-    simurgh_script_registry::engines::tidy_engines(&client.node.scripting);
+    client.node.scripting().cache().flush();
+    simurgh_script_registry::engines::tidy_engines(client.node.scripting());
     client.reply.ok();
     Ok(())
 }
 
 /// SCRIPT KILL.
 pub fn kill(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.node.scripting.running.kill(ScriptKind::Eval).map_err(NotKilled::error)?;
+    client.node.scripting().running.kill(ScriptKind::Eval).map_err(NotKilled::error)?;
     client.reply.ok();
     Ok(())
 }

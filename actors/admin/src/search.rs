@@ -30,7 +30,7 @@ pub fn config_help(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shard
 fn write_settings(client: &mut Client, wanted: &[u8], is_described: bool) {
     let is_wanted = |name: &str| wanted == b"*" || wanted.eq_ignore_ascii_case(name.as_bytes());
     let found: Vec<_> = SEARCH_ARGUMENTS.iter().filter(|(name, _)| is_wanted(name)).collect();
-    let (live, reply) = (client.node.configuration.current(), &mut client.reply);
+    let (live, reply) = (client.node.configuration().current(), &mut client.reply);
     let is_map = reply.protocol() == Protocol::Resp3;
     if is_map {
         reply.map(found.len())

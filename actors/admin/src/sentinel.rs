@@ -16,7 +16,7 @@ use simurgh_storage::Shards;
 /// SENTINEL subcommand \[group-name\].
 pub fn sentinel(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     // Clients try this command to tell a Sentinel from a server.
-    let Some(view) = client.node.group.view() else {
+    let Some(view) = client.node.group().view() else {
         return Err(CommandError::Owned(TableError::unknown_command(args).to_string()));
     };
     if args.is(1, "FAILOVER") && args.len() == 3 {
@@ -43,7 +43,7 @@ pub fn sentinel(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
 /// fail, and its CLIENT KILL would still close the applications' connections, at every attempt.
 pub(super) fn check_transaction(client: &Client, transaction: &Transaction) -> Result<(), CommandError> {
     let changes_role = |(command, _): (Command, _)| matches!(command.spec().name, "replicaof" | "slaveof");
-    if client.node.store.log.status().is_in_group
+    if client.node.store().log().status().is_in_group
         && transaction.commands().next().is_some_and(changes_role)
         && client.shared.texts().name.starts_with(b"sentinel-")
     {
@@ -55,15 +55,15 @@ pub(super) fn check_transaction(client: &Client, transaction: &Transaction) -> R
 /// Whether subscribers would take a client's message for the group's own word on its nodes.
 pub(super) fn imitates_event(client: &Client, channel: &[u8], text: &[u8]) -> bool {
     sentinel::is_event_channel(channel)
-        && client.node.group.view().is_some_and(|view| sentinel::names_group(&view, text))
+        && client.node.group().view().is_some_and(|view| sentinel::names_group(&view, text))
 }
 
 /// Delays the EXEC with which Sentinel promotes this replica, once. Any other REPLICAOF NO ONE leaves the primary alone.
 pub(crate) fn begins_switchover(client: &mut Client) -> bool {
     let Some(transaction) = &mut client.session.transaction else { return false };
     let is_sentinel = |name: &[u8]| name.starts_with(b"sentinel-") && name.ends_with(b"-cmd");
-    let begins = client.node.store.replication.is_replica()
-        && !client.node.store.log.status().is_in_group
+    let begins = client.node.store().replication().is_replica()
+        && !client.node.store().log().status().is_in_group
         && !(transaction.is_aborted || transaction.has_waited)
         && transaction.commands().next().is_some_and(|(command, args)| {
             matches!(command.spec().name, "replicaof" | "slaveof") && args.is(1, "NO") && args.is(2, "ONE")

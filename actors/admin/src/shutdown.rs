@@ -26,7 +26,7 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         return Err(CommandError::Text("ERR SHUTDOWN FAILOVER is only supported in cluster mode."));
     }
     if abort {
-        if !client.node.store.abort_drain() {
+        if !client.node.store().abort_drain() {
             return Err(CommandError::Text("ERR No shutdown in progress."));
         }
         tracing::info!("The shutdown was aborted");
@@ -50,13 +50,13 @@ fn stop(client: &mut Client, saves: bool, is_forced: bool, pace: StopPace) -> Re
     shared.note_awaiting(true);
     shared.outlasts_role.store(client.reply.holds.awaited_of_group().is_none(), Relaxed);
     let stopping = async move {
-        let stops = node.store.prepare_stop(saves, is_forced, pace).await;
+        let stops = node.store().prepare_stop(saves, is_forced, pace).await;
         shared.outlasts_role.store(false, Relaxed);
         shared.note_awaiting(false);
         if !stops {
             return Err(FAILED);
         }
-        node.store.shutdown.ask();
+        node.store().shutdown().ask();
         // SHUTDOWN is answered by closing the connection, so the stop must not wait for this client.
         node.forget_client(&shared);
         std::future::pending::<()>().await;

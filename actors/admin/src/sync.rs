@@ -37,11 +37,11 @@ pub fn replconf(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
 
 /// The stream's id and its earlier ones, from which a member learns whether its log has parted.
 fn tell_epochs(client: &mut Client) -> Result<(), CommandError> {
-    let store = &client.node.store;
+    let store = client.node.store();
     let member = client.session.replica.as_ref().and_then(|replica| replica.profile.member);
     check_group(store, Some(member.ok_or(CommandError::Syntax)?))?;
-    let id = store.log.head().lineage.id;
-    client.reply.simple(&format!("{id}{}", store.log.ancestry_of(&id)));
+    let id = store.log().head().lineage.id;
+    client.reply.simple(&format!("{id}{}", store.log().ancestry_of(&id)));
     Ok(())
 }
 
@@ -49,7 +49,7 @@ fn tell_epochs(client: &mut Client) -> Result<(), CommandError> {
 fn tell_keys(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
     let member = client.session.replica.as_ref().and_then(|replica| replica.profile.member);
     let claim = member.filter(|_| !client.session.rules.is_nested).ok_or(CommandError::Syntax)?;
-    check_group(&client.node.store, Some(claim))?;
+    check_group(client.node.store(), Some(claim))?;
     check_ticket(client, claim)?;
     let bytes_max = parse_i64(args.at(2)).and_then(|bytes| bytes.try_into().ok()).ok_or(CommandError::NotAnInteger)?;
     client.shared.no_evict.store(true, std::sync::atomic::Ordering::Relaxed);
@@ -73,15 +73,15 @@ pub fn psync(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         return Err(CommandError::NotAnInteger);
     };
     if args.len() > 3 && args.is(3, "FAILOVER") {
-        if client.node.store.log.status().is_in_group {
+        if client.node.store().log().status().is_in_group {
             return Err(CommandError::Text(
                 "ERR PSYNC FAILOVER not allowed in a group, which chooses its own primary.",
             ));
         }
-        if !client.node.store.replication.is_replica() {
+        if !client.node.store().replication().is_replica() {
             return Err(CommandError::Text("ERR PSYNC FAILOVER can't be sent to a master."));
         }
-        if id != Some(client.node.store.log.head().lineage.id) {
+        if id != Some(client.node.store().log().head().lineage.id) {
             return Err(CommandError::Text("ERR PSYNC FAILOVER replid must match my replid."));
         }
         check_no_failover(client)?;
@@ -92,7 +92,7 @@ pub fn psync(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
 }
 
 fn check_no_failover(client: &Client) -> Result<(), CommandError> {
-    if client.node.store.replication.peers().role().is_failing_over() {
+    if client.node.store().replication().peers().role().is_failing_over() {
         return Err(CommandError::Text("NOMASTERLINK Can't SYNC while failing over"));
     }
     Ok(())
@@ -100,7 +100,7 @@ fn check_no_failover(client: &Client) -> Result<(), CommandError> {
 
 /// In a group, a member is served by the primary of its epoch, and any other replica by a node whose data is committed.
 fn check_group(store: &Store, member: Option<MemberClaim>) -> Result<(), CommandError> {
-    let log = &store.log;
+    let log = store.log();
     let may_serve = match member {
         Some(claim) => log.progress().leads(claim),
         None => {
@@ -119,13 +119,13 @@ fn check_ticket(client: &Client, claim: MemberClaim) -> Result<(), CommandError>
 
 fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), CommandError> {
     // A failover that waits for its target must let that target reconnect.
-    if client.node.store.replication.peers().is_link_down() {
+    if client.node.store().replication().peers().is_link_down() {
         check_no_failover(client)?;
         return Err(CommandError::Text("NOMASTERLINK Can't SYNC while not connected with my master"));
     }
     let replica = client.session.replica.get_or_insert_default();
     replica.profile.check_release()?;
-    check_group(&client.node.store, replica.profile.member)?;
+    check_group(client.node.store(), replica.profile.member)?;
     if let Some(claim) = replica.profile.member {
         check_ticket(client, claim)?;
     }

@@ -26,6 +26,6 @@ fn is_frozen(client: &Client) -> bool {
     let frozen_ms = if threshold_ms == 0 { FROZEN_MS_DEFAULT } else { threshold_ms.max(FROZEN_MS_MIN) };
     let is_busy = client.origin() == Origin::Script
         && time::wall_us().abs_diff(client.batch.now_us) / 1000 >= frozen_ms
-        && client.node.scripting.running.of(client.shared.id).is_some_and(|it| it.own_ns() / 1_000_000 >= frozen_ms);
+        && client.node.scripting().running.of(client.shared.id).is_some_and(|it| it.own_ns() / 1_000_000 >= frozen_ms);
     client.session.rules.is_nested && !is_busy
 }

@@ -28,7 +28,7 @@ pub fn token(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// The client's writes must be committed.
 fn reply_token(client: &mut Client) -> Result<(), CommandError> {
-    let (id, offset) = client.node.store.log.token();
+    let (id, offset) = client.node.store().log().token();
     client.reply.bulk(format!("{id}:{offset}").as_bytes());
     Ok(())
 }
@@ -45,22 +45,22 @@ pub fn await_token(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shard
 }
 
 fn is_met(wanted: &TokenWait, node: &Node) -> bool {
-    node.store.log.has_token(&wanted.id, wanted.offset)
+    node.store().log().has_token(&wanted.id, wanted.offset)
 }
 
 /// A primary receives no writes from other servers, so it has nothing to wait for.
 fn is_decided(wanted: &TokenWait, node: &Node) -> bool {
-    !node.store.replication.is_replica() || is_met(wanted, node)
+    !node.store().replication().is_replica() || is_met(wanted, node)
 }
 
 /// Waits until the outcome is known, the timeout passes, or the node stops.
 async fn decided(wanted: TokenWait, node: Arc<Node>) {
-    let is_over = || is_decided(&wanted, &node) || node.store.shutdown.is_asked();
-    time::until_deadline(wanted.deadline_ns, node.store.news.until(Topic::Applied, is_over)).await;
+    let is_over = || is_decided(&wanted, &node) || node.store().shutdown().is_asked();
+    time::until_deadline(wanted.deadline_ns, node.store().news().until(Topic::Applied, is_over)).await;
 }
 
 fn reply(wanted: &TokenWait, client: &mut Client) -> Result<(), CommandError> {
-    let is_replica = client.node.store.replication.is_replica();
+    let is_replica = client.node.store().replication().is_replica();
     if is_met(wanted, &client.node) {
         client.reply.ok();
         Ok(())

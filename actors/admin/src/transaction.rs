@@ -48,8 +48,8 @@ pub fn watch(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         if !client.session.watch.keys.insert((database, bytes.to_vec())) {
             continue;
         }
-        let key = client.node.store.layout.hasher.key(bytes);
-        let index = client.node.store.layout.shard_of(&key);
+        let key = client.node.store().layout().hasher.key(bytes);
+        let index = client.node.store().layout().shard_of(&key);
         // Remove an expired key before watching it, so that its removal does not count as a change.
         let expiry_ms = client.with_context(shards, None, |cx| cx.peek(&key).and_then(|entry| entry.expires_at()));
         let first_expiry_ms = &mut client.session.watch.first_expiry_ms;
@@ -76,7 +76,7 @@ fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
     let keys = std::mem::take(&mut client.session.watch.keys);
     for (database, bytes) in &keys {
         client.session.database = *database;
-        let key = client.node.store.layout.hasher.key(bytes);
+        let key = client.node.store().layout().hasher.key(bytes);
         // A key that cannot be read may have expired.
         is_unknown |= client
             .with_context(shards, None, |cx| cx.load(&key, Need::Head).map(|()| cx.peek(&key).is_some()).is_err());
@@ -94,7 +94,7 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     if super::sentinel::begins_switchover(client) {
         return Ok(());
     }
-    let has_engine = client.node.store.engine.is_some();
+    let has_engine = client.node.store().engine().is_some();
     planted!(ExecWithoutKeys, let has_engine = false);
     let loaded = if has_engine { Residence(&client.session).load_transaction(args, shards) } else { Ok(()) };
     let Some(transaction) = client.session.transaction.take() else {
@@ -107,7 +107,7 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
         return Err(CommandError::Text("EXECABORT Transaction discarded because of previous errors."));
     }
     let is_gone =
-        |command| matches!(command, Command::Plugin(it) if client.node.scripting.plugins().table.get(it).is_none());
+        |command| matches!(command, Command::Plugin(it) if client.node.scripting().plugins().table.get(it).is_none());
     if transaction.commands().any(|(command, _)| is_gone(command)) {
         return Err(CommandError::Text(
             "EXECABORT Transaction discarded because a plug-in was deleted or has changed since its command was queued.",

@@ -87,7 +87,7 @@ impl GroupActor {
     pub async fn start(
         GroupArguments { node, settings, saved, listeners, file, entered, loaded, first }: GroupArguments,
     ) -> Self {
-        let events = node.group.sentinel.lock().events.clone();
+        let events = node.group().sentinel.lock().events.clone();
         let mut host = GroupHost::new(node.clone(), entered);
         let mut loaded = Box::pin(until_loaded(node.clone(), loaded));
         let may_vote = saved.as_ref().is_some_and(SavedState::may_vote_while_loading);
@@ -96,7 +96,7 @@ impl GroupActor {
             Ok(found) => host.note_loaded(found),
             Err(_) if !may_vote => host.note_loaded(loaded.await),
             Err(_) => {
-                let actor = node.group.mailbox.clone();
+                let actor = node.group().mailbox.clone();
                 core::spawn(async move { actor.send(GroupMessage::Loaded(loaded.await)) });
             }
         }
@@ -104,9 +104,9 @@ impl GroupActor {
         let now_ms = monotonic_ms() as u64;
         let controller = GroupController::new(settings, saved, status, random::entropy_u64(), now_ms);
         if let Some((order, answer)) = first {
-            node.group.mailbox.send(GroupMessage::Ordered(order, answer));
+            node.group().mailbox.send(GroupMessage::Ordered(order, answer));
         }
-        node.group.mailbox.send(GroupMessage::Tick);
+        node.group().mailbox.send(GroupMessage::Tick);
         let bus = Bus::new(node.clone(), controller.run(), Recognition::of(&controller));
         start_tasks(&node, &bus, listeners);
         Self {
@@ -114,14 +114,14 @@ impl GroupActor {
             may_sleep: false,
             election: None,
             lease: Lease::default(),
-            group: node.group.clone(),
-            configuration: node.configuration.clone(),
-            log: node.store.log.clone(),
-            files: node.store.files.clone(),
-            pause: node.store.pause.clone(),
-            shutdown: node.store.shutdown.clone(),
-            replication: node.store.replication.clone(),
-            is_cluster: node.store.layout.hasher.is_for_cluster(),
+            group: node.group().clone(),
+            configuration: node.configuration().clone(),
+            log: node.store().log().clone(),
+            files: node.store().files().clone(),
+            pause: node.store().pause().clone(),
+            shutdown: node.store().shutdown().clone(),
+            replication: node.store().replication().clone(),
+            is_cluster: node.store().layout().hasher.is_for_cluster(),
             host,
             controller,
             dialers: Dialers::new(bus),
@@ -168,7 +168,7 @@ impl Actor for GroupActor {
 }
 
 fn start_tasks(node: &Arc<Node>, bus: &Arc<Bus>, listeners: Vec<Listener>) {
-    let supervisor = &node.store.supervisor;
+    let supervisor = node.store().supervisor();
     for listener in listeners.into_iter().map(Arc::new) {
         core::spawn(supervisor.restarting(services::BUS, bus.clone(), move |bus| bus.accept(listener.clone())));
     }
@@ -179,14 +179,14 @@ fn start_tasks(node: &Arc<Node>, bus: &Arc<Bus>, listeners: Vec<Listener>) {
 /// Never returns if the load has failed, because the process ends then.
 async fn until_loaded(node: Arc<Node>, loaded: oneshot::Receiver<LoadedData>) -> LoadedData {
     let Ok(found) = loaded.await else { return std::future::pending().await };
-    node.store.news.until(Topic::State, || node.store.replication.has_actor()).await;
+    node.store().news().until(Topic::State, || node.store().replication().has_actor()).await;
     found
 }
 
 async fn forward_changes(node: Arc<Node>) {
     loop {
-        node.store.log.wakes_group.notified().await;
-        node.group.tell(GroupEvent::DataChanged);
+        node.store().log().wakes_group.notified().await;
+        node.group().tell(GroupEvent::DataChanged);
     }
 }
 

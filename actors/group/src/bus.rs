@@ -84,7 +84,7 @@ pub(super) async fn send(stream: &mut (impl WriteExt + Unpin), bytes: &[u8]) -> 
 
 impl Bus {
     pub fn new(node: Arc<Node>, run: u64, recognition: Recognition) -> Arc<Self> {
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         Arc::new(Self {
             node,
             run: run.into(),
@@ -102,14 +102,16 @@ impl Bus {
 
     /// `cluster-node-timeout` as it is in force.
     pub fn node_timeout(&self) -> Duration {
-        let failover_ms = self.node.configuration.current().config.cluster.as_ref().map_or(0, |it| it.failover_ms);
+        let failover_ms = self.node.configuration().current().config.cluster.as_ref().map_or(0, |it| it.failover_ms);
         Duration::from_millis(failover_ms).max(self.timeout).max(PATIENCE_MIN)
     }
 
     pub fn complain(&self, line: String) {
         let (mut complaints, now_ms) = (self.complaints.lock(), monotonic_ms());
         complaints.retain(|_, logged_ms| now_ms - *logged_ms < COMPLAINT_MS);
-        if complaints.len() < COMPLAINTS_MAX && !complaints.contains_key(&line) && !self.node.store.shutdown.is_asked()
+        if complaints.len() < COMPLAINTS_MAX
+            && !complaints.contains_key(&line)
+            && !self.node.store().shutdown().is_asked()
         {
             tracing::warn!("{line}");
             complaints.insert(line, now_ms);
@@ -167,7 +169,7 @@ impl Bus {
             {
                 self.check_sender(standing, &envelope)?;
                 let (answer, verdict) = oneshot::channel();
-                self.node.group.send(GroupMessage::Received(envelope, answer));
+                self.node.group().send(GroupMessage::Received(envelope, answer));
                 verdict.await.map_err(|_| BusError::Silent)?.map_err(BusError::Refused)?;
             }
         }
@@ -204,9 +206,9 @@ impl Bus {
         // An old beacon would pass for a sign of life.
         while frames.try_recv().is_ok() {}
         let local_host = stream.local_address()?.host();
-        self.node.group.tell(GroupEvent::Connected { address: address.clone(), run, local_host });
+        self.node.group().tell(GroupEvent::Connected { address: address.clone(), run, local_host });
         let remote = stream.remote_address()?.host();
-        let is_current = || !self.is_outdated(encryption) && !self.node.addresses.has_left(&address.host, &remote);
+        let is_current = || !self.is_outdated(encryption) && !self.node.addresses().has_left(&address.host, &remote);
         let (mut reader, mut writer) = split(stream);
         // TCP alone would take minutes to notice that nothing arrives.
         let unanswered = async { while matches!(self.within(reader.read(&mut [0; 64])).await, Ok(1..)) {} };
@@ -259,7 +261,7 @@ impl Dialers {
         let (channel, used_ms) = self.channels.entry(address).or_insert_with_key(|address| {
             let (channel, frames) = mpsc::channel(QUEUED_FRAMES);
             let dialling = self.bus.clone().dial(address.clone(), frames);
-            core::spawn(self.bus.node.store.supervisor.task(services::BUS_LINK, dialling));
+            core::spawn(self.bus.node.store().supervisor().task(services::BUS_LINK, dialling));
             (channel, 0)
         });
         *used_ms = monotonic_ms();

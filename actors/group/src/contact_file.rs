@@ -17,9 +17,9 @@ fn is_in_step(view: &GroupView) -> bool {
 
 pub(super) async fn keep_writing(node: Arc<Node>) {
     loop {
-        node.group.until(|| node.group.view().is_some_and(|view| is_in_step(&view))).await;
+        node.group().until(|| node.group().view().is_some_and(|view| is_in_step(&view))).await;
         // After a failure the file is older, which only causes a warning.
-        drop(node.store.disk.create(CONTACT_FILE).await);
+        drop(node.store().disk().create(CONTACT_FILE).await);
         time::sleep(PERIOD).await;
     }
 }

@@ -69,22 +69,22 @@ impl DataWatch {
         if self.is_loaded {
             self.follow_syncs(node);
         }
-        let (store, config) = (&node.store, &node.configuration.current().config);
-        self.had_keys |= store.log.status().copy != CopyState::Unknown;
-        let is_busy = !store.replication.is_replica()
-            && node.cores.get().is_some_and(|cores| self.cores.is_busy(cores, stall_ms(config.group_timeout_ms)));
-        let progress = store.log.progress();
+        let (store, config) = (node.store(), &node.configuration().current().config);
+        self.had_keys |= store.log().status().copy != CopyState::Unknown;
+        let is_busy = !store.replication().is_replica()
+            && node.cores().get().is_some_and(|cores| self.cores.is_busy(cores, stall_ms(config.group_timeout_ms)));
+        let progress = store.log().progress();
         DataStatus {
             synced: self.synced,
             has_keys: self.had_keys,
             is_cache: !config.append_only,
             is_idle: self.last_write.is_some_and(|offset| is_idle(&progress, offset)),
             is_commit_awaited: progress.is_commit_awaited,
-            link: link_of(&node.store.replication),
+            link: link_of(node.store().replication()),
             committed: progress.committed,
             hindrance: self.hindrance(store, config),
-            has_long_script: node.scripting.running.longest_ms() > config.group_timeout_ms,
-            is_applying: is_busy || store.replication.is_applying(),
+            has_long_script: node.scripting().running.longest_ms() > config.group_timeout_ms,
+            is_applying: is_busy || store.replication().is_applying(),
             is_saving: saves.is_saving(),
             save_ms: saves.write_ms(),
             priority: config.replication.priority,
@@ -100,14 +100,14 @@ impl DataWatch {
 
     fn hindrance(&mut self, store: &Store, config: &Config) -> Option<Hindrance> {
         let stall_ms = stall_ms(config.group_timeout_ms);
-        let scripts = &store.scripting.running;
-        let lacks_checkpoint = store.engine.as_ref().is_some_and(|engine| engine.refusal(config).is_some());
+        let scripts = &store.scripting().running;
+        let lacks_checkpoint = store.engine().is_some_and(|engine| engine.refusal(config).is_some());
         let hindrances = [
             (!self.is_loaded || store.is_unloaded(), Hindrance::Loading),
-            (store.log.status().refuses || store.fails_to_write_base(), Hindrance::LogFails),
-            (self.disk_waited_ms(&store.log, stall_ms / 4) > FailoverRules::of(config).sync_ms(), Hindrance::LogHangs),
+            (store.log().status().refuses || store.fails_to_write_base(), Hindrance::LogFails),
+            (self.disk_waited_ms(store.log(), stall_ms / 4) > FailoverRules::of(config).sync_ms(), Hindrance::LogHangs),
             (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),
-            (store.shutdown.departure.is_announced(), Hindrance::Stopping),
+            (store.shutdown().departure.is_announced(), Hindrance::Stopping),
             (store.is_stopped_by_failed_save(config) || lacks_checkpoint, Hindrance::SnapshotFails),
         ];
         hindrances.into_iter().find_map(|(applies, hindrance)| applies.then_some(hindrance))
@@ -128,32 +128,33 @@ impl DataWatch {
         let ((_, taken_ns, earlier), now_ns) = (self.load, time::monotonic_ns());
         let elapsed_ms = now_ns.saturating_sub(taken_ns) / 1_000_000;
         if elapsed_ms >= 1000 {
-            let commands = node.stats.total_commands_processed.get();
-            let measured = node.store.memory.allocated_bytes().map(|allocated| node.used_memory(allocated));
-            let memory_bytes = measured.unwrap_or_else(|| node.store.memory.used()) as u64;
+            let commands = node.stats().total_commands_processed.get();
+            let measured = node.store().memory().allocated_bytes().map(|allocated| node.used_memory(allocated));
+            let memory_bytes = measured.unwrap_or_else(|| node.store().memory().used()) as u64;
             let commands_per_second = commands.saturating_sub(earlier).saturating_mul(1000) / elapsed_ms;
-            let keys = node.store.shards.context.last_visits.keys();
+            let keys = node.store().shards().context.last_visits.keys();
             self.load = (NodeLoad { keys, memory_bytes, commands_per_second }, now_ns, commands);
         }
         self.load.0
     }
 
     fn follow_syncs(&mut self, node: &Node) {
-        let store = &node.store;
-        let head = store.log.marked_head_unless_busy();
+        let store = node.store();
+        let head = store.log().marked_head_unless_busy();
         self.last_write = head.map(|head| head.last_write);
         self.appended = head.map_or(self.appended, |head| head.file_position);
         let head = head.and_then(|head| Some((head.place()?, head.file_position)));
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let (position, has_file) = (store.log.kept(Promise::Synced), store.log.status().stage.is_as_promised());
+        let (position, has_file) = (store.log().kept(Promise::Synced), store.log().status().stage.is_as_promised());
         let is_synced = |(_, awaited): &(LogPlace, u64)| has_file && *awaited <= position;
         if let Some((place, _)) = head.filter(is_synced).or(self.awaited.filter(is_synced)) {
             if self.synced.map(|known| known.end.epoch) != Some(place.end.epoch) {
                 self.entered.notify_one();
             }
             // A member that has given up its copy has a random id.
-            let is_lost = self.synced.is_some_and(|known| known.group != place.group) && store.replication.is_replica();
-            let is_followed = store.replication.peers().member.is_some_and(|claim| claim.group == place.group);
+            let is_lost =
+                self.synced.is_some_and(|known| known.group != place.group) && store.replication().is_replica();
+            let is_followed = store.replication().peers().member.is_some_and(|claim| claim.group == place.group);
             self.synced = if is_lost && !is_followed { self.synced } else { Some(place) };
             self.awaited = None;
         }

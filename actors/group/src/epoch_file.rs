@@ -32,17 +32,17 @@ pub(super) async fn keep_writing((node, entered): (Arc<Node>, Arc<Notify>)) {
 
 /// Writes the file if the log has entered an epoch just before a stop. The log is closed, and the group's threads have ended.
 pub async fn save_epochs(node: &Node) {
-    let has_log = node.store.log.status().is_in_group && node.store.log.status().stage == AofStage::On;
+    let has_log = node.store().log().status().is_in_group && node.store().log().status().stage == AofStage::On;
     if has_log && read(node).await.is_none() {
         write(node).await;
     }
 }
 
 async fn write(node: &Node) {
-    let id = node.store.log.head().lineage.id;
+    let id = node.store().log().head().lineage.id;
     let Some(start) = EpochStart::parse(id.as_str()) else { return };
-    let text = format!("{id}{}", node.store.log.ancestry_of(&id).up_to(start.offset));
-    if let Ok(mut file) = node.store.disk.create(PATH).await {
+    let text = format!("{id}{}", node.store().log().ancestry_of(&id).up_to(start.offset));
+    if let Ok(mut file) = node.store().disk().create(PATH).await {
         let _ = file.append(format!("{} {text}", checksum(&text)).into_bytes(), Sync::No).await;
     }
 }
@@ -50,12 +50,12 @@ async fn write(node: &Node) {
 /// Tells the stream about the epoch in which the loaded log ends.
 pub(super) async fn recall(node: &Node) {
     let text = read(node).await.unwrap_or_default();
-    node.store.log.tell_stream(StreamEvent::AncestryRecalled(Ancestry::parse(&text)));
+    node.store().log().tell_stream(StreamEvent::AncestryRecalled(Ancestry::parse(&text)));
 }
 
 /// What follows the id, if that is the log's.
 async fn read(node: &Node) -> Option<String> {
-    let bytes = node.store.disk.read_range(PATH, 0, BYTES_MAX).await.ok()?;
+    let bytes = node.store().disk().read_range(PATH, 0, BYTES_MAX).await.ok()?;
     let (_, text) = std::str::from_utf8(&bytes).ok()?.split_once(' ').filter(|(sum, text)| *sum == checksum(text))?;
-    text.strip_prefix(node.store.log.head().lineage.id.as_str()).map(str::to_owned)
+    text.strip_prefix(node.store().log().head().lineage.id.as_str()).map(str::to_owned)
 }

@@ -34,15 +34,15 @@ impl GroupHost {
 
     /// Wakes the timers of an idle node.
     pub fn note_work(&self) {
-        self.node.store.idleness().note_work();
+        self.node.store().idleness().note_work();
     }
 
     /// Sends the actor a tick after `period`, or after a second if the node stays idle.
     pub fn tick_unless_idle(&self, period: Duration) -> ChildTask {
         let node = self.node.clone();
         ChildTask::spawn(async move {
-            node.store.idleness().pause(period).await;
-            node.group.mailbox.send_once(GroupMessage::Tick);
+            node.store().idleness().pause(period).await;
+            node.group().mailbox.send_once(GroupMessage::Tick);
         })
     }
 

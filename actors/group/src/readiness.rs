@@ -10,7 +10,7 @@ pub fn absence(node: &Node, view: &GroupView) -> Option<&'static str> {
     let Some(own) = view.node(view.own_id).filter(|_| view.state != GroupState::NoMajority) else {
         return Some(view.state.name());
     };
-    if is_deleted(&node.configuration, view) {
+    if is_deleted(node.configuration(), view) {
         Some(GroupState::Removed.name())
     } else if own.health != NodeHealth::Online {
         Some(own.health.name())
@@ -28,7 +28,7 @@ fn is_deleted(configuration: &Configuration, view: &GroupView) -> bool {
 
 /// Why a write with this node's `group-durability` would not commit here.
 pub fn own_hindrance(node: &Node, view: &GroupView) -> Option<Hindrance> {
-    let waits_for_quorum = node.configuration.current().config.waits_for_quorum;
+    let waits_for_quorum = node.configuration().current().config.waits_for_quorum;
     view.node(view.own_id)?.hindrance.filter(|hindrance| waits_for_quorum || !hindrance.concerns_members())
 }
 

@@ -28,14 +28,14 @@ const REMEMBERED_NS: u64 = 600_000_000_000;
 
 /// Gives another node's message to the subscribers here.
 pub(super) fn deliver(node: &Node, message: &RelayedMessage) {
-    if node.slots.routes().is_none_or(|routes| routes.assignment.map.id != message.cluster) {
+    if node.slots().routes().is_none_or(|routes| routes.assignment.map.id != message.cluster) {
         return;
     }
-    let (live, sender) = (node.configuration.current(), Publisher::NODE);
+    let (live, sender) = (node.configuration().current(), Publisher::NODE);
     if message.is_sharded {
-        node.observers.shard_publish(&live.config, &message.channel, &message.text, &sender);
+        node.observers().shard_publish(&live.config, &message.channel, &message.text, &sender);
     } else {
-        node.observers.publish(&live.config, &message.channel, &message.text, &sender);
+        node.observers().publish(&live.config, &message.channel, &message.text, &sender);
     }
 }
 
@@ -45,11 +45,11 @@ pub(super) async fn send_messages(bus: Arc<Bus>) {
     let mut queues: BTreeMap<NodeAddress, Arc<RelayQueue<Bytes>>> = BTreeMap::new();
     let reached = Arc::new(Reached::default());
     loop {
-        let messages = node.group.messages.take().await;
-        let Some((view, map)) = node.group.view().and_then(|view| Some((view.clone(), view.map.clone()?))) else {
+        let messages = node.group().messages.take().await;
+        let Some((view, map)) = node.group().view().and_then(|view| Some((view.clone(), view.map.clone()?))) else {
             continue;
         };
-        let bytes_max: usize = node.configuration.current().settings.number(ConfigKey::ClusterLinkSendbufLimit);
+        let bytes_max: usize = node.configuration().current().settings.number(ConfigKey::ClusterLinkSendbufLimit);
         let peers = map.nodes.iter().filter(|(id, entry)| **id != view.own_id && !entry.is_arbiter);
         let mut former = std::mem::take(&mut queues);
         // The task of a link that has failed has dropped its queue.
@@ -83,8 +83,11 @@ pub(super) async fn send_messages(bus: Arc<Bus>) {
 /// Waits until the writes before a message are committed. Returns false if the node's role changes first.
 async fn is_released(node: &Node, embargo: &Embargo, epoch: u64) -> bool {
     let position = poll_fn(|cx| embargo.position_or_wake(cx.waker()).map_or(Poll::Pending, Poll::Ready)).await;
-    let is_same_role = || node.store.replication.epoch() == epoch;
-    node.store.news.until(Topic::Log, || node.store.log.kept(Promise::Quorum) >= position || !is_same_role()).await;
+    let is_same_role = || node.store().replication().epoch() == epoch;
+    node.store()
+        .news()
+        .until(Topic::Log, || node.store().log().kept(Promise::Quorum) >= position || !is_same_role())
+        .await;
     is_same_role()
 }
 
@@ -116,7 +119,7 @@ impl Reached {
     fn claim(&self, node: &Node, address: &NodeAddress, dialled: &Dialled) -> Option<Claim<'_>> {
         let (run, socket) = (dialled.run, dialled.stream.remote_address().ok()?);
         let is_other = |fellow: &NodeView| fellow.run == Some(run) && fellow.entry.address != *address;
-        let is_other_fellow = node.group.view()?.nodes.iter().any(is_other);
+        let is_other_fellow = node.group().view()?.nodes.iter().any(is_other);
         let is_same = |process: &ReachedProcess| process.run == run || process.socket == socket;
         let mut processes = self.0.lock();
         if is_other_fellow || processes.iter().any(|process| is_same(process) && process.ended_ns.is_none()) {
@@ -141,7 +144,7 @@ impl Drop for Claim<'_> {
 fn start_link(bus: &Arc<Bus>, reached: &Arc<Reached>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
     let (queue, bus, address) = (Arc::new(RelayQueue::default()), bus.clone(), address.clone());
     let (frames, reached) = (queue.clone(), reached.clone());
-    core::spawn(bus.node.store.supervisor.clone().task(services::BUS_LINK, async move {
+    core::spawn(bus.node.store().supervisor().clone().task(services::BUS_LINK, async move {
         // The queue has no other owner once the node has left the map.
         while Arc::strong_count(&frames) > 1 {
             let Ok(mut first) = time::timeout(bus.timeout, frames.take()).await else { continue };
@@ -186,7 +189,7 @@ async fn carry(
                 }
             }
             send(&mut writer, &joined).await?;
-            if bus.is_outdated(encryption) || bus.node.addresses.has_left(&address.host, &remote) {
+            if bus.is_outdated(encryption) || bus.node.addresses().has_left(&address.host, &remote) {
                 break;
             }
             let waited = time::timeout(bus.timeout / 4, frames.take()).await;

@@ -42,11 +42,11 @@ type Words = Vec<Vec<u8>>;
 
 /// Serves a socket of the port until the port moves.
 async fn accept((node, listener): (Arc<Node>, Arc<Listener>)) {
-    let events = node.group.sentinel.lock().events.clone();
+    let events = node.group().sentinel.lock().events.clone();
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     for id in 1.. {
         let Ok((socket, address)) = listener.accept().await else {
-            if !node.group.sentinel.lock().listeners.iter().any(|open| Arc::ptr_eq(open, &listener)) {
+            if !node.group().sentinel.lock().listeners.iter().any(|open| Arc::ptr_eq(open, &listener)) {
                 return;
             }
             time::sleep(Duration::from_millis(100)).await;
@@ -72,8 +72,8 @@ async fn welcome(
 ) -> io::Result<()> {
     let _ = stream.set_nodelay(true).and(stream.set_keepalive(KEEPALIVE_SECONDS));
     let mut certificate = None;
-    if node.configuration.current().settings.on(ConfigKey::TlsReplication) {
-        let tls = node.tls.current()?;
+    if node.configuration().current().settings.on(ConfigKey::TlsReplication) {
+        let tls = node.tls().current()?;
         (stream, certificate) = patiently(tls.accept(stream, &address.remote)).await?;
     }
     let local = address.local.clone();
@@ -169,8 +169,8 @@ impl SentinelSession {
     async fn answer(&mut self, words: &[Vec<u8>]) -> Result<(), String> {
         let Some((name, rest)) = words.split_first() else { return Ok(()) };
         let name = name.to_ascii_lowercase().escape_ascii().to_string();
-        let view = self.node.group.view().unwrap_or_else(|| Arc::new(GroupView::empty()));
-        let view = SentinelRoute::new(&self.node.configuration.current().config, &self.local).adapt(view);
+        let view = self.node.group().view().unwrap_or_else(|| Arc::new(GroupView::empty()));
+        let view = SentinelRoute::new(&self.node.configuration().current().config, &self.local).adapt(view);
         let permission = self.login.check(&self.node);
         match (name.as_str(), rest) {
             ("auth", [password]) => self.authenticate(DEFAULT_USER, password).map(|()| self.reply.ok())?,
@@ -235,7 +235,7 @@ impl SentinelSession {
             return Err("NOAUTH HELLO must be called with the client already authenticated, or with AUTH");
         }
         self.reply.set_protocol(protocol);
-        let version = self.node.configuration.current().config.names.advertised_version.clone();
+        let version = self.node.configuration().current().config.names.advertised_version.clone();
         self.reply.map(6);
         for word in ["server", "redis", "version", &version, "proto"] {
             self.reply.bulk(word.as_bytes());
@@ -263,7 +263,7 @@ impl SentinelSession {
     }
 
     fn info(&mut self, view: &GroupView) {
-        let version = self.node.configuration.current().config.names.advertised_version.clone();
+        let version = self.node.configuration().current().config.names.advertised_version.clone();
         let mut text = format!(
             "# Server\r\nredis_version:{version}\r\nredis_mode:sentinel\r\nrun_id:{}\r\n\r\n# Sentinel\r\nsentinel_masters:1\r\n",
             sentinel::run_id(view.own_id.0)
@@ -323,7 +323,7 @@ impl SentinelSession {
     async fn fail_over(&mut self, view: &GroupView, name: &[u8]) -> Result<(), String> {
         self.login.check_failover(&self.node)?;
         sentinel::check_name(view, name)?;
-        let outcome = self.node.group.order(Order::Switchover(None)).await;
+        let outcome = self.node.group().order(Order::Switchover(None)).await;
         outcome.unwrap_or_else(|_| Err("the node is stopping".to_owned())).map_err(|why| format!("ERR {why}"))?;
         self.reply.ok();
         Ok(())

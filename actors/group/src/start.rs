@@ -74,30 +74,30 @@ pub struct PreparedGroup {
 impl PreparedGroup {
     /// `None` if the node has no `group-peers`, no `cluster-enabled` and no state file. Otherwise the node takes no writes from here on.
     pub async fn at_start(node: &Node) -> Result<Option<Self>, GroupError> {
-        let declared = node.configuration.current().settings.users.clone();
+        let declared = node.configuration().current().settings.users.clone();
         // GROUP CREATE needs them too.
-        *node.group.declared_users.lock() = Some(declared.clone());
-        let is_met = settings::is_formed_by_meetings(&node.configuration.current().settings);
+        *node.group().declared_users.lock() = Some(declared.clone());
+        let is_met = settings::is_formed_by_meetings(&node.configuration().current().settings);
         let unusable = if is_met { GroupError::StateInCluster } else { GroupError::State };
-        let saved = match node.store.disk.read(STATE_FILE).await {
+        let saved = match node.store().disk().read(STATE_FILE).await {
             Ok(bytes) => Some(SavedState::decode(&bytes).map_err(unusable)?),
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => None,
             Err(error) => return Err(GroupError::Unreadable(error)),
         };
-        if saved.is_none() && !settings::asks_for_group(&node.configuration.current().settings) {
+        if saved.is_none() && !settings::asks_for_group(&node.configuration().current().settings) {
             return Ok(None);
         }
         let mut edits = None;
         if let Some(saved) = &saved {
-            node.store.files.kept.expect_members();
+            node.store().files().kept.expect_members();
             users::put_in_force(node, saved.users());
             edits = OpenEdits::find(node, declared, saved.users()).await;
             if let Some(edits) = edits.take_if(|_| !saved.may_vote_while_loading()) {
                 edits.judge(node)?;
             }
-            agreed::follow_saved_state(&node.configuration, &node.store.log, saved);
+            agreed::follow_saved_state(node.configuration(), node.store().log(), saved);
             if saved.is_in_group() {
-                node.store.loading.expect_member_files();
+                node.store().loading().expect_member_files();
             }
         }
         let is_new = !saved.as_ref().is_some_and(SavedState::has_been_in_group);
@@ -105,10 +105,10 @@ impl PreparedGroup {
         if is_new && prepared.settings.is_sharded {
             prepared.settings.nodes_file = read_nodes_file(node).await?;
         }
-        let held = node.store.shards.suspend().await;
+        let held = node.store().shards().suspend().await;
         role::handle_now(node, &held, RoleEvent::GroupWaits);
-        let live = node.configuration.current();
-        node.store.log.tell(LogEvent::durability_of(&live.config));
+        let live = node.configuration().current();
+        node.store().log().tell(LogEvent::durability_of(&live.config));
         if live.config.waits_for_quorum {
             tracing::info!("group-durability quorum: every write is synced, whatever appendfsync says");
         }
@@ -117,7 +117,7 @@ impl PreparedGroup {
 
     /// Binds the ports and starts the threads. From then on the node counts as part of a group.
     pub fn new(node: &Node) -> Result<Self, GroupError> {
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let mut settings = settings::read(&live.settings)?;
         random::fill(&mut settings.secret_seed.0);
         let listeners = bind_port(&live.config, settings::bus_port(&live.settings)?)
@@ -126,9 +126,9 @@ impl PreparedGroup {
         let start = |name| Core::start(name, 0).map_err(GroupError::Thread);
         let core = start("group")?;
         let file_core = start("group-file")?;
-        node.group.publish(Arc::new(GroupView { service: settings.service.clone(), ..GroupView::empty() }));
-        node.store.log.tell(LogEvent::GroupEntered);
-        node.store.log.tell_stream(StreamEvent::GroupEntered);
+        node.group().publish(Arc::new(GroupView { service: settings.service.clone(), ..GroupView::empty() }));
+        node.store().log().tell(LogEvent::GroupEntered);
+        node.store().log().tell_stream(StreamEvent::GroupEntered);
         Ok(Self { settings, saved: None, listeners, core, sentinel, file_core, edits: None })
     }
 
@@ -161,29 +161,29 @@ impl PreparedGroup {
     fn spawn(self, node: &Arc<Node>, first: Option<(Order, oneshot::Sender<OrderOutcome>)>) -> LoadingGroup {
         let Self { settings, saved, listeners, core, sentinel, file_core, .. } = self;
         let file = Arc::new(StateFile::default());
-        let supervisor = &node.store.supervisor;
-        let writing = file.clone().keep_writing(node.store.disk.clone(), node.group.clone());
+        let supervisor = node.store().supervisor();
+        let writing = file.clone().keep_writing(node.store().disk().clone(), node.group().clone());
         file_core.spawn(supervisor.task(services::STATE_FILE, writing));
         let entered = Arc::new(Notify::new());
         let watched = (node.clone(), entered.clone());
         file_core.spawn(supervisor.restarting(services::EPOCH_FILE, watched, epoch_file::keep_writing));
         file_core.spawn(supervisor.restarting(services::CONTACT_FILE, node.clone(), contact_file::keep_writing));
         file_core.spawn(supervisor.restarting(services::USERS_FILE, node.clone(), users_file::keep_writing));
-        node.group.keep_core(file_core);
+        node.group().keep_core(file_core);
         let (loading, loaded) = oneshot::channel();
         sentinel_port::sockets::serve(node, sentinel);
         let arguments = GroupArguments { node: node.clone(), settings, saved, listeners, file, entered, loaded, first };
-        core.spawn(supervisor.actor(services::GROUP, &node.group.mailbox, GroupActor::start(arguments)));
-        node.group.keep_core(core);
+        core.spawn(supervisor.actor(services::GROUP, &node.group().mailbox, GroupActor::start(arguments)));
+        node.group().keep_core(core);
         LoadingGroup(loading)
     }
 }
 
 /// What Redis or Valkey has left in `cluster-config-file`.
 async fn read_nodes_file(node: &Node) -> Result<Option<NodesFile>, GroupError> {
-    let name =
-        String::from_utf8_lossy(&node.configuration.current().settings.text(ConfigKey::ClusterConfigFile)).into_owned();
-    let parsed = match node.store.disk.read_range(&name, 0, NODES_FILE_BYTES_MAX + 1).await {
+    let name = String::from_utf8_lossy(&node.configuration().current().settings.text(ConfigKey::ClusterConfigFile))
+        .into_owned();
+    let parsed = match node.store().disk().read_range(&name, 0, NODES_FILE_BYTES_MAX + 1).await {
         Ok(bytes) => NodesFile::parse(&bytes),
         Err(error) if error.kind() == io::ErrorKind::NotFound || name.is_empty() => Ok(None),
         Err(error) => Err(format!("cannot be read: {error}")),
@@ -202,19 +202,19 @@ impl LoadingGroup {
     /// The data is loaded. Takes back the id that a start draws, before a rewrite can store it.
     pub async fn note_loaded(self, node: &Node) -> Result<(), GroupError> {
         let survey = {
-            let mut held = node.store.shards.suspend().await;
-            node.store.log.tell_stream(StreamEvent::RelayBegun);
+            let mut held = node.store().shards().suspend().await;
+            node.store().log().tell_stream(StreamEvent::RelayBegun);
             held.survey()
         };
-        if let Some(cluster) = &node.configuration.current().config.cluster
+        if let Some(cluster) = &node.configuration().current().config.cluster
             && let Some(highest) = survey.highest_database.filter(|highest| *highest >= cluster.databases as usize)
         {
             return Err(GroupError::UnreachableDatabase { highest });
         }
         epoch_file::recall(node).await;
-        let has_keys = survey.keys > 0 || node.scripting.libraries().all().next().is_some();
-        let end = node.store.log.stream().marked_head.and_then(|head| head.place());
-        node.store.log.tell(LogEvent::EndDoubted { has_log: end.is_some() });
+        let has_keys = survey.keys > 0 || node.scripting().libraries().all().next().is_some();
+        let end = node.store().log().stream().marked_head.and_then(|head| head.place());
+        node.store().log().tell(LogEvent::EndDoubted { has_log: end.is_some() });
         let _ = self.0.send(LoadedData { has_keys, end });
         Ok(())
     }
@@ -222,10 +222,10 @@ impl LoadingGroup {
 
 /// Tells the group that this node stops, so that nobody waits for its timeout.
 pub async fn announce_stop(node: &Node) {
-    if node.store.log.status().is_in_group {
-        node.group.tell(GroupEvent::Stopping);
-        let patience_ms = HANDOVER_TIMEOUTS * node.configuration.current().config.group_timeout_ms;
-        node.store.shutdown.departure.until_leave_is_taken(Duration::from_millis(patience_ms)).await;
+    if node.store().log().status().is_in_group {
+        node.group().tell(GroupEvent::Stopping);
+        let patience_ms = HANDOVER_TIMEOUTS * node.configuration().current().config.group_timeout_ms;
+        node.store().shutdown().departure.until_leave_is_taken(Duration::from_millis(patience_ms)).await;
         time::sleep(FAREWELL).await;
     }
 }

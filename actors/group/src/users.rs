@@ -45,5 +45,5 @@ pub(super) fn put_in_force(node: &Node, changes: &UserChanges) {
         }
         Ok(())
     });
-    node.group.users_changed.notify_one();
+    node.group().users_changed.notify_one();
 }

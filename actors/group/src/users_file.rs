@@ -89,7 +89,7 @@ impl OpenEdits {
         let before = read(node).await;
         let is_new = before.is_none();
         // Without the file, any line may have been edited.
-        let before = before.unwrap_or_else(|| node.configuration.current().settings.users.clone());
+        let before = before.unwrap_or_else(|| node.configuration().current().settings.users.clone());
         let names = kept.keys().filter(|name| !is_new || declared.get(name).is_some()).cloned().collect();
         let edits = Self { before, declared, names };
         let names = edits.overridden(node)?;
@@ -100,13 +100,13 @@ impl OpenEdits {
             return None;
         }
         // The next start must find the same edits, unless the group has them.
-        *node.group.declared_users.lock() = Some(edits.before.clone());
+        *node.group().declared_users.lock() = Some(edits.before.clone());
         Some(edits)
     }
 
     /// Lists the users whose edits are not in force, if there are any.
     fn overridden(&self, node: &Node) -> Option<String> {
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let edit = Edit { before: &self.before, after: &self.declared };
         let overridden = self.names.iter().filter(|name| !edit.is_in_force(name, &live.settings.users));
         let names: Vec<_> = overridden.map(|name| format!("'{}'", name.escape_ascii())).collect();
@@ -118,65 +118,65 @@ impl OpenEdits {
         if let Some(names) = self.overridden(node) {
             return Err(GroupError::EditedUsers(names));
         }
-        node.group.note_stored_users(self.declared);
+        node.group().note_stored_users(self.declared);
         Ok(())
     }
 
     /// Gives the group's actor time to catch up.
     pub async fn await_group(&self, node: &Node) {
         tracing::info!("Users have changed in this node's files. The start waits for the same change from the group");
-        let patience = CATCH_UP + 2 * Duration::from_millis(node.configuration.current().config.group_timeout_ms);
-        let _ = time::timeout(patience, node.group.until(|| self.overridden(node).is_none())).await;
+        let patience = CATCH_UP + 2 * Duration::from_millis(node.configuration().current().config.group_timeout_ms);
+        let _ = time::timeout(patience, node.group().until(|| self.overridden(node).is_none())).await;
     }
 }
 
 /// Whether the ACL file is the one from before an ACL SAVE. A saved file that has lost a line may have the same users, but is an edit.
 async fn is_put_back(node: &Node, declared: &AclUsers) -> bool {
     read_acl_file(node).await.is_some_and(|file| !file.is_saved)
-        && node.store.disk.read(LOADED_FILE).await.is_ok_and(|loaded| loaded == declared.to_file())
+        && node.store().disk().read(LOADED_FILE).await.is_ok_and(|loaded| loaded == declared.to_file())
 }
 
 /// Remembers the users of the ACL `file`, once all of it is in force.
 async fn note_loaded(node: &Node, file: &AclFile, declared: &[u8]) {
     if !file.is_saved
         && file.users.to_file() == declared
-        && !node.store.disk.read(LOADED_FILE).await.is_ok_and(|loaded| loaded == declared)
+        && !node.store().disk().read(LOADED_FILE).await.is_ok_and(|loaded| loaded == declared)
     {
         // The writer of the state reports a disk that fails.
-        let _ = replace(node.store.disk.as_ref(), LOADED_FILE, declared.to_vec()).await;
+        let _ = replace(node.store().disk().as_ref(), LOADED_FILE, declared.to_vec()).await;
     }
 }
 
 async fn read(node: &Node) -> Option<AclUsers> {
-    let text = node.store.disk.read(USERS_FILE).await.ok()?;
+    let text = node.store().disk().read(USERS_FILE).await.ok()?;
     AclUsers::new(b"").with_file(USERS_FILE, &text, ChannelDefault::None).ok()
 }
 
 /// Writes the file at the start, and whenever the node's files have caught up with a command.
 pub(super) async fn keep_writing(node: Arc<Node>) {
     // The folder exists once the state is saved.
-    node.group.until(|| node.group.view().is_some_and(|view| view.map.is_some())).await;
-    let in_force = || node.configuration.current().settings.users.clone();
+    node.group().until(|| node.group().view().is_some_and(|view| view.map.is_some())).await;
+    let in_force = || node.configuration().current().settings.users.clone();
     let mut written = read(&node).await.map(|users| users.to_file());
     let mut earlier = in_force();
     loop {
-        let declared = node.group.declared_users.lock().get_or_insert_with(in_force).clone();
+        let declared = node.group().declared_users.lock().get_or_insert_with(in_force).clone();
         let text = declared.to_file();
         if let Some(file) = read_acl_file(&node).await {
             note_loaded(&node, &file, &text).await;
         }
         if written.as_ref() != Some(&text) {
             // The writer of the state reports a disk that fails.
-            if replace(node.store.disk.as_ref(), USERS_FILE, text.clone()).await.is_err() {
+            if replace(node.store().disk().as_ref(), USERS_FILE, text.clone()).await.is_err() {
                 time::sleep(WRITE_RETRY).await;
                 continue;
             }
             written = Some(text);
         }
-        node.group.users_changed.notified().await;
+        node.group().users_changed.notified().await;
         let present = in_force();
         if let Some(file) = read_acl_file(&node).await
-            && let Some(declared) = &mut *node.group.declared_users.lock()
+            && let Some(declared) = &mut *node.group().declared_users.lock()
         {
             adopt_edits(declared, &file.users, &earlier);
             adopt_edits(declared, &file.users, &present);
@@ -193,15 +193,15 @@ struct AclFile {
 
 /// The file may have changed without this node, whose group has then got an ACL LOAD or ACL SAVE elsewhere.
 async fn read_acl_file(node: &Node) -> Option<AclFile> {
-    let path = node.configuration.current().settings.filled(ConfigKey::AclFile)?;
+    let path = node.configuration().current().settings.filled(ConfigKey::AclFile)?;
     let path = PathBuf::from(OsString::from_vec(path));
     let text = blocking::run(move || process::read_file(&path).map(Secret::from)).await.ok()?;
-    let mut settings = node.configuration.current().settings.clone();
+    let mut settings = node.configuration().current().settings.clone();
     settings.load_users(&text).ok()?;
     let is_saved = settings.acl_file_text()[..] == text[..];
     if *settings.origin(ConfigKey::RequirePass) == ConfigSource::Client {
         // That password is in no file.
-        copy_user(&mut settings.users, node.group.declared_users.lock().as_ref()?, DEFAULT_USER);
+        copy_user(&mut settings.users, node.group().declared_users.lock().as_ref()?, DEFAULT_USER);
     }
     Some(AclFile { users: settings.users, is_saved })
 }

@@ -34,36 +34,33 @@ use std::sync::{Arc, Weak};
 
 /// A node.
 pub struct Node {
-    /// Shards, stream and files.
-    pub store: Arc<Store>,
-    /// For the request path alone. Other code sends messages to `store.shards`.
+    pub(crate) store: Arc<Store>,
+    /// For the request path alone. Other code sends messages to `store.shards()`.
     pub(crate) locks: Arc<ShardLocks>,
-    pub clients: Arc<Clients>,
-    pub observers: Observers,
-    pub listening: Listening,
-    pub configuration: Arc<Configuration>,
-    /// `import-mode` is on, and ends with the connections of its tool. Changes under `Configuration::changing`.
-    pub has_transient_import: AtomicBool,
-    pub scripting: Arc<Scripting>,
-    /// The figures of INFO.
-    pub stats: Arc<Stats>,
-    pub process: NodeProcess,
-    pub cores: ServingCores,
+    pub(crate) clients: Arc<Clients>,
+    pub(crate) observers: Observers,
+    pub(crate) listening: Listening,
+    pub(crate) configuration: Arc<Configuration>,
+    has_transient_import: AtomicBool,
+    pub(crate) scripting: Arc<Scripting>,
+    pub(crate) stats: Arc<Stats>,
+    pub(crate) process: NodeProcess,
+    pub(crate) cores: ServingCores,
     pub(crate) shards_per_core: usize,
     pub(crate) wide_credit: WideCredit,
     pub(crate) owed_turns: OwedTurns,
-    pub debug: Arc<DebugSwitches>,
-    pub role: Arc<dyn RoleOwner>,
-    pub group: Arc<GroupHandle>,
-    pub slots: SlotTable,
-    pub peers: PeerPool,
-    pub migration_sockets: IdleSockets,
-    pub addresses: AddressBook,
-    pub readers: Readers,
+    pub(crate) debug: Arc<DebugSwitches>,
+    pub(crate) role: Arc<dyn RoleOwner>,
+    pub(crate) group: Arc<GroupHandle>,
+    pub(crate) slots: SlotTable,
+    pub(crate) peers: PeerPool,
+    pub(crate) migration_sockets: IdleSockets,
+    pub(crate) addresses: AddressBook,
+    pub(crate) readers: Readers,
     pub(crate) long_jobs: LongJobs,
     pub(crate) convoys: ConvoyGuard,
-    pub tls: NodeTls,
-    pub audit: Option<Arc<AuditTrail>>,
+    pub(crate) tls: NodeTls,
+    pub(crate) audit: Option<Arc<AuditTrail>>,
     acl_log: Lock<AclLog>,
 }
 
@@ -87,6 +84,106 @@ impl std::fmt::Debug for Node {
     }
 }
 
+/// The parts that other crates use. An actor takes its handles from here when it starts.
+impl Node {
+    /// Shards, stream and files.
+    #[inline]
+    pub fn store(&self) -> &Arc<Store> {
+        &self.store
+    }
+
+    #[inline]
+    pub fn clients(&self) -> &Arc<Clients> {
+        &self.clients
+    }
+
+    #[inline]
+    pub fn observers(&self) -> &Observers {
+        &self.observers
+    }
+
+    #[inline]
+    pub fn listening(&self) -> &Listening {
+        &self.listening
+    }
+
+    #[inline]
+    pub fn configuration(&self) -> &Arc<Configuration> {
+        &self.configuration
+    }
+
+    #[inline]
+    pub fn scripting(&self) -> &Arc<Scripting> {
+        &self.scripting
+    }
+
+    /// The figures of INFO.
+    #[inline]
+    pub fn stats(&self) -> &Arc<Stats> {
+        &self.stats
+    }
+
+    #[inline]
+    pub fn process(&self) -> &NodeProcess {
+        &self.process
+    }
+
+    #[inline]
+    pub fn cores(&self) -> &ServingCores {
+        &self.cores
+    }
+
+    #[inline]
+    pub fn debug(&self) -> &Arc<DebugSwitches> {
+        &self.debug
+    }
+
+    #[inline]
+    pub fn role(&self) -> &Arc<dyn RoleOwner> {
+        &self.role
+    }
+
+    #[inline]
+    pub fn group(&self) -> &Arc<GroupHandle> {
+        &self.group
+    }
+
+    #[inline]
+    pub fn slots(&self) -> &SlotTable {
+        &self.slots
+    }
+
+    #[inline]
+    pub fn peers(&self) -> &PeerPool {
+        &self.peers
+    }
+
+    #[inline]
+    pub fn migration_sockets(&self) -> &IdleSockets {
+        &self.migration_sockets
+    }
+
+    #[inline]
+    pub fn addresses(&self) -> &AddressBook {
+        &self.addresses
+    }
+
+    #[inline]
+    pub fn readers(&self) -> &Readers {
+        &self.readers
+    }
+
+    #[inline]
+    pub fn tls(&self) -> &NodeTls {
+        &self.tls
+    }
+
+    #[inline]
+    pub fn audit(&self) -> Option<&Arc<AuditTrail>> {
+        self.audit.as_ref()
+    }
+}
+
 impl Node {
     /// A node without clients or sockets.
     pub fn new(
@@ -95,31 +192,31 @@ impl Node {
         audit: Option<Arc<AuditTrail>>,
         new_role_owner: NewRoleOwner,
     ) -> Arc<Self> {
-        let clients = Arc::new(Clients::new(store.stats.clone()));
+        let clients = Arc::new(Clients::new(store.stats().clone()));
         Arc::new_cyclic(|node: &Weak<Self>| Self {
             locks: store.unshared_shards().open_request_path(node.clone()),
-            observers: Observers::new(clients.clone(), store.layout.hasher.clone()),
+            observers: Observers::new(clients.clone(), store.layout().hasher.clone()),
             clients,
             listening: Listening::default(),
-            configuration: store.configuration.clone(),
+            configuration: store.configuration().clone(),
             has_transient_import: AtomicBool::new(false),
-            scripting: store.scripting.clone(),
-            stats: store.stats.clone(),
+            scripting: store.scripting().clone(),
+            stats: store.stats().clone(),
             peers: PeerPool::new(process.cores),
             migration_sockets: IdleSockets::default(),
             addresses: AddressBook::default(),
             readers: Readers::new(process.cores),
             long_jobs: LongJobs::new(process.cores),
             convoys: ConvoyGuard::default(),
-            shards_per_core: store.layout.shards / process.cores,
+            shards_per_core: store.layout().shards / process.cores,
             cores: ServingCores::new(process.cores),
             process,
             wide_credit: WideCredit::default(),
             owed_turns: OwedTurns::default(),
-            debug: store.shards.context.debug.clone(),
+            debug: store.shards().context.debug.clone(),
             role: new_role_owner(store.take_role_publisher()),
             group: Arc::default(),
-            slots: SlotTable::new(store.layout.hasher.is_for_cluster()),
+            slots: SlotTable::new(store.layout().hasher.is_for_cluster()),
             tls: NodeTls::default(),
             audit,
             acl_log: Lock::default(),
@@ -132,6 +229,16 @@ impl Node {
         &self.cores.get().expect("clients exist only once the cores do")[index]
     }
 
+    /// Whether `import-mode` is on, and ends with the connections of its tool.
+    pub fn has_transient_import(&self) -> bool {
+        self.has_transient_import.load(Relaxed)
+    }
+
+    /// The caller holds `Configuration::changing`.
+    pub fn set_transient_import(&self, is_on: bool) {
+        self.has_transient_import.store(is_on, Relaxed);
+    }
+
     /// The entries of ACL LOG.
     pub fn acl_log(&self) -> LockGuard<'_, AclLog> {
         self.acl_log.lock()
@@ -139,19 +246,19 @@ impl Node {
 
     /// Closes a client's connection. The client is unlisted and gets no more output at once, before its socket closes.
     pub fn kill_client(&self, shared: &Arc<ClientShared>) {
-        let epoch = self.store.replication.epoch();
+        let epoch = self.store.replication().epoch();
         shared.kill();
         if shared.is_primary.load(Relaxed) {
             self.role.note_link_killed(epoch);
         }
         self.clients.remove(shared.id);
-        self.observers.pubsub.unsubscribe_all(&self.store.layout.hasher, shared);
+        self.observers.pubsub.unsubscribe_all(&self.store.layout().hasher, shared);
     }
 
     /// Whether this node serves slots of a cluster.
     pub fn is_primary_with_slots(&self) -> bool {
         let has_slots = self.slots.routes().is_some_and(|it| it.group().is_some_and(|group| !group.slots.is_empty()));
-        has_slots && !self.store.replication.is_replica()
+        has_slots && !self.store.replication().is_replica()
     }
 
     /// Removes a client from the registry and from all that it observes.

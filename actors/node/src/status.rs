@@ -33,8 +33,8 @@ impl Node {
     /// The state of replication. The offset matches the data while the caller holds all shards.
     pub fn status(&self) -> NodeStatus {
         let store = &self.store;
-        let (head, has_backlog) = (store.log.head(), store.log.stream().backlog_offsets.is_some());
-        let peers = store.replication.peers();
+        let (head, has_backlog) = (store.log().head(), store.log().stream().backlog_offsets.is_some());
+        let peers = store.replication().peers();
         NodeStatus {
             id: head.lineage.id.to_string(),
             offset: head.offset,
@@ -47,8 +47,8 @@ impl Node {
                 .is_some_and(|link| matches!(link.stage, UpstreamStage::Sync { read: 1.., .. })),
             is_failing_over: peers.role().is_failing_over(),
             is_loading: store.shows_as_loading(),
-            is_stopping: store.shutdown.is_asked(),
-            has_aof: store.log.status().stage == AofStage::On,
+            is_stopping: store.shutdown().is_asked(),
+            has_aof: store.log().status().stage == AofStage::On,
         }
     }
 }

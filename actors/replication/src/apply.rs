@@ -64,13 +64,13 @@ fn not_exact() -> LinkError {
 /// A member's copy must be exact, and its log may be needed for an election. So the log gets nothing of a batch that has failed,
 /// and the role's actor loads the data from it again before it takes on another duty.
 fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut AllShards<'_>) {
-    let store = &node.store;
+    let store = node.store();
     sometimes!(BatchAbandoned);
-    store.log.tell(LogEvent::CopyLost);
-    store.log.tell(LogEvent::FullSyncNeeded);
+    store.log().tell(LogEvent::CopyLost);
+    store.log().tell(LogEvent::FullSyncNeeded);
     close_clients(&RoleHandles::of(node));
     session.discard_batch(held);
-    store.replication.tell(RoleMessage::BatchAbandoned);
+    store.replication().tell(RoleMessage::BatchAbandoned);
 }
 
 /// The time at which the primary of a group has made the writes that follow.
@@ -80,13 +80,13 @@ fn second_in(command: &PrimaryCommand<'_>) -> Option<i64> {
 
 impl StreamApplier {
     pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
-        let database = node.store.log.head().database as usize;
+        let database = node.store().log().head().database as usize;
         planted!(ForgottenDatabase, let database = 0);
-        if database >= node.store.layout.databases {
+        if database >= node.store().layout().databases {
             return Err(too_few_databases());
         }
         // The sync may have brought the history that a token waits for.
-        node.store.news.announce(Topic::Applied);
+        node.store().news().announce(Topic::Applied);
         Ok(Self {
             node: node.clone(),
             session: PrimarySession::new(node.clone(), entry, dispatch, database),
@@ -104,7 +104,7 @@ impl StreamApplier {
     /// Applies the commands, and returns how many of their bytes it has applied. Returns 0 during CLIENT PAUSE or while the disk
     /// takes no more. With a storage engine or in a group, it may apply only the first commands.
     pub async fn apply(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Result<usize, LinkError> {
-        if self.node.store.log.status().is_in_group {
+        if self.node.store().log().status().is_in_group {
             return self.apply_or_undo(commands, lookups, None).await;
         }
         for family in &DefaultsFamily::ALL {
@@ -161,16 +161,16 @@ impl StreamApplier {
             verdict.check(Accepted::by(&session.live().settings))?;
         }
         let mut engine_batch = None;
-        if let Some(engine) = &node.store.engine {
+        if let Some(engine) = node.store().engine() {
             engine_batch = EngineBatch::prepare(node, engine, session, commands).await;
             if engine_batch.is_none() {
                 return Ok(0);
             }
         }
-        node.store.indexes.backlog.wait(IndexWait::Queue).await;
-        let mut held = node.store.shards.suspend().await;
-        check_epoch(&node.store, self.epoch)?;
-        if node.store.puts_off_changes() {
+        node.store().indexes().backlog.wait(IndexWait::Queue).await;
+        let mut held = node.store().shards().suspend().await;
+        check_epoch(node.store(), self.epoch)?;
+        if node.store().puts_off_changes() {
             return Ok(0);
         }
         rarely!(BatchPutOff, return Ok(0));
@@ -189,14 +189,14 @@ impl StreamApplier {
             session.prefetch(&hashes[..group.len()], &mut held);
             let mut rest = &group[..];
             while let Some(first) = rest.first() {
-                if let Some(second) = second_in(first).filter(|_| node.store.log.status().is_in_group) {
+                if let Some(second) = second_in(first).filter(|_| node.store().log().status().is_in_group) {
                     // A batch has one timestamp.
                     let before = first.raw.as_ptr().addr() - applied.as_ptr().addr();
                     if before > 0 {
                         applied = &applied[..before];
                         break 'batch;
                     }
-                    node.store.log.tell_stream(StreamEvent::TimeHeard(second));
+                    node.store().log().tell_stream(StreamEvent::TimeHeard(second));
                 }
                 let is_question = first.args.is(0, "REPLCONF");
                 self.is_asked |= is_question;
@@ -204,14 +204,14 @@ impl StreamApplier {
                 let (count, succeeded) = if is_question { (1, true) } else { session.run(&mut held, run) };
                 if !succeeded {
                     let is_select = rest[count - 1].args.is(0, "SELECT");
-                    if node.store.log.status().is_in_group {
+                    if node.store().log().status().is_in_group {
                         abandon_batch(node, session, &mut held);
                         return Err(if is_select { too_few_databases() } else { not_exact() });
                     }
-                    node.store.log.tell_stream(StreamEvent::WritesDropped(1));
+                    node.store().log().tell_stream(StreamEvent::WritesDropped(1));
                     // The next commands would change the wrong database.
                     if is_select {
-                        node.store.log.tell_stream(StreamEvent::HistoryForgotten);
+                        node.store().log().tell_stream(StreamEvent::HistoryForgotten);
                         session.end_batch(&mut held, &[]);
                         return Err(too_few_databases());
                     }
@@ -229,7 +229,7 @@ impl StreamApplier {
         let passed_on = undoing.map_or(applied, |undoing| undoing.conclude(node));
         planted!(UncountedPing if commands.bytes == b"*1\r\n$4\r\nPING\r\n", let passed_on = &[]);
         session.end_batch(&mut held, passed_on);
-        node.store.news.announce(Topic::Applied);
+        node.store().news().announce(Topic::Applied);
         Ok(applied.len())
     }
 
@@ -249,16 +249,16 @@ impl StreamApplier {
     /// says 0 while the replica lacks a write that has failed.
     pub async fn acknowledgement(&mut self, is_due: bool, lacks_write: bool) -> Option<Vec<u8>> {
         let is_awaited = self.awaited_sync().is_some();
-        let withholds = lacks_write || self.node.store.awaits_base();
+        let withholds = lacks_write || self.node.store().awaits_base();
         planted!(AckWithoutBase, let withholds = false);
         if !(self.note_syncs() && is_awaited || self.is_asked || is_due || self.is_withheld && !withholds) {
             return None;
         }
         self.is_withheld = withholds;
-        let store = self.node.store.clone();
-        let head = store.log.head();
-        let promise = Promise::of(store.log.status().mode, None);
-        store.log.until_kept(self.session.core(), promise, head.file_position).await;
+        let store = self.node.store().clone();
+        let head = store.log().head();
+        let promise = Promise::of(store.log().status().mode, None);
+        store.log().until_kept(self.session.core(), promise, head.file_position).await;
         if std::mem::take(&mut self.is_asked) {
             self.asked_offset = head.offset;
         }
@@ -272,7 +272,7 @@ impl StreamApplier {
     /// Returns whether more of the stream is on the disk than before.
     fn note_syncs(&mut self) -> bool {
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let (log, before) = (&self.node.store.log, self.synced);
+        let (log, before) = (self.node.store().log(), self.synced);
         let (position, stage) = (log.kept(Promise::Synced), log.status().stage);
         while let Some(head) =
             self.unsynced.pop_front_if(|head| stage == AofStage::On && head.file_position <= position)

@@ -32,10 +32,10 @@ pub(super) struct ProbeTarget {
 
 /// The login by `masterauth`. Any replica can name a port, so it goes only to one that has shown this password or may read it.
 fn login_at(node: &Node, replica: &ClientShared) -> Option<Secret> {
-    let live = node.configuration.current();
+    let live = node.configuration().current();
     let password = live.settings.secret(ConfigKey::MasterAuth)?;
     let has_shown_it = *replica.shown_password.lock() == Some(PasswordHash::of(&password));
-    let hides_settings = node.configuration.renames.pairs().any(|(name, _)| name.eq_ignore_ascii_case("config"));
+    let hides_settings = node.configuration().renames.pairs().any(|(name, _)| name.eq_ignore_ascii_case("config"));
     let user = replica.with_user_name(|name| live.settings.users.get(name)).filter(|_| !hides_settings);
     let may_read_it = user.zip(named("config|get").command).is_some_and(|(user, command)| user.allows_command(command));
     let name = live.config.replication.user.as_deref();

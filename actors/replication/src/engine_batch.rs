@@ -36,23 +36,23 @@ impl<'a> EngineBatch<'a> {
         session: &mut PrimarySession,
         commands: StreamCommands<'a>,
     ) -> Option<Self> {
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let (wanted, command_of_key) = keys_of_batch(session, commands.iter().map(|(args, _)| args));
         if engine.is_behind(&live.config) {
-            engine.catch_up(&node.store).await;
+            engine.catch_up(node.store()).await;
             if engine.is_failing() {
                 return None;
             }
         }
         make_room(node, &live);
-        let (unread, _) = fetch_small(&node.store, engine, &wanted.keys, None).await;
+        let (unread, _) = fetch_small(node.store(), engine, &wanted.keys, None).await;
         let (mut loads, mut ready_commands) = (Loads::new(engine), usize::MAX);
         for (count, place) in (1..).zip(unread) {
             let command = command_of_key[place];
             if command >= ready_commands {
                 break;
             }
-            fetch_pinned(&node.store, engine, &wanted.keys[place], &mut loads).await;
+            fetch_pinned(node.store(), engine, &wanted.keys[place], &mut loads).await;
             let is_enough =
                 loads.reserved_bytes() >= Knob::CheckpointBytes.or(LOADED_BYTES_MAX) || count >= SINGLE_FETCHES_MAX;
             if is_enough && ready_commands == usize::MAX {
@@ -61,7 +61,7 @@ impl<'a> EngineBatch<'a> {
                 ready_commands = last.expect("a batch ends outside a transaction") + 1;
             }
         }
-        fetch_pages(&node.store, engine, &wanted.pages, &mut loads).await;
+        fetch_pages(node.store(), engine, &wanted.pages, &mut loads).await;
         Some(Self { engine, live, commands, ready_commands, done_commands: 0, _loads: loads })
     }
 

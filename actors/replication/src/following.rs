@@ -37,11 +37,11 @@ async fn follow(order: &LinkOrder) {
     let mut may_reload = true;
     let mut undo_attempts = UndoAttempts::default();
     ForeignPrimary { node, epoch }.inherit_repair();
-    while !node.store.shutdown.is_asked() {
-        let offset = node.store.log.head().offset;
+    while !node.store().shutdown().is_asked() {
+        let offset = node.store().log().head().offset;
         let Err(error) = attempt(order, &mut may_reload, &mut undo_attempts).await else { continue };
         // Each new attempt would cost the primary another snapshot.
-        let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
+        let was_in_full_sync = node.store().replication().peers().is_receiving_snapshot();
         let is_loss = matches!(error, LinkError::Loss(_) | LinkError::Load(RecoveryError::Loss { .. }));
         let refusal = if is_loss { error.to_string() } else { String::new() };
         RoleState::of(node).hear_primary(epoch, PrimaryNews::Lost { refusal });
@@ -49,12 +49,12 @@ async fn follow(order: &LinkOrder) {
             logged.clear();
         }
         if order.member.is_some() {
-            doubt_open_writes(&node.store.log);
+            doubt_open_writes(node.store().log());
         }
         let is_early = order.member.is_some()
             && pause < pause_max
             && matches!(error, LinkError::Peer(_) | LinkError::Subscription(_));
-        if error.to_string() != logged && !is_early && !node.store.shutdown.is_asked() {
+        if error.to_string() != logged && !is_early && !node.store().shutdown().is_asked() {
             logged = error.to_string();
             tracing::warn!("The link to the primary {primary} is down: {logged}. Trying again");
         }
@@ -70,7 +70,7 @@ async fn follow(order: &LinkOrder) {
             )
         {
             RETRY.1
-        } else if node.store.log.head().offset == offset {
+        } else if node.store().log().head().offset == offset {
             (pause * 2).min(pause_max)
         } else {
             RETRY.0
@@ -84,16 +84,16 @@ async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut U
     ForeignPrimary { node: &order.node, epoch: order.epoch }.judge_writes(Verdict::default()).await?;
     let detour = match PrimaryLink::run(order, *may_reload, undo_attempts).await {
         // It may have to replace a primary that it no longer hears.
-        Err(_) if order.node.store.is_unloaded() && is_silent(order) => Detour::Load,
+        Err(_) if order.node.store().is_unloaded() && is_silent(order) => Detour::Load,
         ended => ended?,
     };
     match detour {
         Detour::Rewound(cut) => *may_reload = cut.perform(&order.node, order.epoch).await?,
         Detour::Undo => {}
         Detour::Load => {
-            load_member(&order.node.store, RoleState::of(&order.node), order.epoch).await.inspect_err(|error| {
+            load_member(order.node.store(), RoleState::of(&order.node), order.epoch).await.inspect_err(|error| {
                 if matches!(error, LinkError::Load(_)) {
-                    order.node.store.log.tell(LogEvent::FullSyncNeeded);
+                    order.node.store().log().tell(LogEvent::FullSyncNeeded);
                 }
             })?
         }
@@ -103,12 +103,12 @@ async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut U
 
 /// Whether the link that has just ended was up.
 fn has_been_up(order: &LinkOrder) -> bool {
-    let replication = &order.node.store.replication;
+    let replication = order.node.store().replication();
     let peers = replication.peers();
     replication.epoch() == order.epoch && peers.upstream.as_ref().is_some_and(|upstream| upstream.attempts.0 == 0)
 }
 
 fn is_silent(order: &LinkOrder) -> bool {
-    let fed_ns = order.node.store.replication.peers().upstream.as_ref().map(|upstream| upstream.fed_ns);
+    let fed_ns = order.node.store().replication().peers().upstream.as_ref().map(|upstream| upstream.fed_ns);
     fed_ns.is_some_and(|fed_ns| seconds_since(fed_ns) >= patience_of(&order.node, order.member).as_secs())
 }

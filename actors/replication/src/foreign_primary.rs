@@ -36,7 +36,7 @@ impl ForeignPrimary<'_> {
     /// Fails if the primary has other values of the directives with this prefix.
     pub async fn judge_settings(self, prefix: &str) -> Result<(), LinkError> {
         let Some(theirs) = self.probe().await? else { return Ok(()) };
-        let live = self.node.configuration.current();
+        let live = self.node.configuration().current();
         let mut verdict = Verdict::default();
         theirs.judge(&ModuleSettings::of(&live.settings), prefix, &mut verdict);
         theirs.judge_untold(&live.settings, prefix, &mut verdict);
@@ -44,7 +44,7 @@ impl ForeignPrimary<'_> {
     }
 
     fn judge(self, verdict: &Verdict) -> Result<(), LinkError> {
-        verdict.check(Accepted::by(&self.node.configuration.current().settings))?;
+        verdict.check(Accepted::by(&self.node.configuration().current().settings))?;
         verdict.losses().iter().for_each(|loss| tracing::warn!("Accepted loss: {loss}"));
         Ok(())
     }
@@ -60,7 +60,7 @@ impl ForeignPrimary<'_> {
             dropped.merge(&facts.dropped);
         }
         self.tell(PrimaryNews::WritesDropped(Verdict::default()));
-        let live = self.node.configuration.current();
+        let live = self.node.configuration().current();
         let Err(refusal) = dropped.check(Accepted::by(&live.settings)) else { return Ok(()) };
         // A writable replica is meant to differ.
         if !live.config.replication.is_read_only {
@@ -82,9 +82,9 @@ impl ForeignPrimary<'_> {
 
     /// Notes that a full sync is due, if writes have failed here before an upgrade or under another primary, and no loss is accepted.
     pub fn inherit_repair(self) {
-        let live = self.node.configuration.current();
+        let live = self.node.configuration().current();
         let must_be_whole = live.config.replication.is_read_only && Accepted::by(&live.settings) == Accepted::Nothing;
-        if must_be_whole && self.node.store.log.stream().dropped_writes > 0 {
+        if must_be_whole && self.node.store().log().stream().dropped_writes > 0 {
             self.tell(PrimaryNews::RepairNeeded);
         }
     }
@@ -92,7 +92,7 @@ impl ForeignPrimary<'_> {
     /// Ends the link for a full sync, if one is due for a failed write and the last such sync is long enough ago.
     /// Otherwise returns whether such a sync is still to come.
     pub async fn repair_if_due(self) -> Result<bool, LinkError> {
-        let store = &self.node.store;
+        let store = self.node.store();
         let repair = self.facts().filter(|facts| facts.needs_repair).map(|facts| facts.repaired_ns);
         match repair {
             None => return Ok(false),
@@ -110,13 +110,13 @@ impl ForeignPrimary<'_> {
         if !categories.contains(Categories::KEYSPACE | Categories::DANGEROUS) {
             return Ok(());
         }
-        let store = &self.node.store;
-        let mut is_indexed = store.log.head().database == 0;
+        let store = self.node.store();
+        let mut is_indexed = store.log().head().database == 0;
         let flushes_another = commands.iter().any(|(args, _)| {
             is_indexed = if args.is(0, "SELECT") { args.get(1) == Some(b"0") } else { is_indexed };
             args.is(0, "FLUSHDB") && !is_indexed
         });
-        let has_indexes = store.indexes.index_set().catalog.definitions().next().is_some();
+        let has_indexes = store.indexes().index_set().catalog.definitions().next().is_some();
         if !flushes_another
             || !(has_indexes || categories.contains(Categories::SEARCH))
             || self.probe().await?.is_none()
@@ -141,7 +141,8 @@ impl ForeignPrimary<'_> {
 
     /// `None` for a primary of ours, whose stream depends on no setting, and for one whose silence is accepted.
     async fn probe(self) -> Result<Option<ModuleSettings>, LinkError> {
-        let address = self.node.store.replication.peers().upstream.as_ref().map(|upstream| upstream.address.clone());
+        let address =
+            self.node.store().replication().peers().upstream.as_ref().map(|upstream| upstream.address.clone());
         let Some(address) = address.filter(|_| self.is_ours() != Some(true)) else { return Ok(None) };
         let asked = time::timeout(TIMEOUT, Box::pin(self.ask(&address))).await.unwrap_or(Err(LinkError::Closed));
         asked.or_else(|error| {

@@ -87,7 +87,7 @@ impl StreamWatch {
 impl<'a> ReplicaLink<'a> {
     /// Whether the replica is Redis or Valkey while a plug-in is loaded.
     pub(super) fn lacks_plugins(&self) -> bool {
-        self.profile.is_foreign_server() && self.node.scripting.plugins_version() != 0
+        self.profile.is_foreign_server() && self.node.scripting().plugins_version() != 0
     }
 
     /// A tool that reads changes listens nowhere, and announces the port of its connection. It applies no command.
@@ -118,7 +118,7 @@ impl<'a> ReplicaLink<'a> {
     }
 
     pub(super) fn explain_unloadable_library(&self) -> Option<String> {
-        self.node.store.scripting.explain_unloadable(self.profile.is_valkey())
+        self.node.store().scripting().explain_unloadable(self.profile.is_valkey())
     }
 
     /// Asks the replica for a database. One that gives no answer is taken to have the usual number.
@@ -147,7 +147,7 @@ impl<'a> ReplicaLink<'a> {
     /// Fails if the replica may drop a write among these next bytes of the stream.
     pub(super) async fn check_applicable(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
         let Some(watch) = &mut self.watch else { return Ok(()) };
-        let needs = watch.new_needs(bytes, &self.node.configuration.renames)?;
+        let needs = watch.new_needs(bytes, &self.node.configuration().renames)?;
         if self.lacks_plugins() {
             return Err(self.demand_full_sync("a plug-in is loaded, whose writes it would drop".to_owned()));
         }
@@ -172,11 +172,11 @@ impl<'a> ReplicaLink<'a> {
         if !self.profile.is_foreign_server() {
             return Ok(());
         }
-        let store = &self.node.store;
-        let has_indexes = !store.indexes.index_set().catalog.is_empty();
+        let store = self.node.store();
+        let has_indexes = !store.indexes().index_set().catalog.is_empty();
         let command = named("ft.create");
         let lack = if has_indexes { self.wait(self.support_of(command)).await?.require(command).err() } else { None };
-        let was_known = store.replication.peers().replicas.get(&self.client.id).is_some_and(|it| it.lacks_indexes);
+        let was_known = store.replication().peers().replicas.get(&self.client.id).is_some_and(|it| it.lacks_indexes);
         self.tell(ReplicaNews::LacksIndexes(lack.is_some()));
         if let Some(why) = lack.filter(|_| !was_known) {
             tracing::warn!(
@@ -188,7 +188,7 @@ impl<'a> ReplicaLink<'a> {
 
     /// Whether this replica's last link has ended before something that it lacks.
     pub(super) fn needs_full_sync(&self) -> bool {
-        let peers = self.node.store.replication.peers();
+        let peers = self.node.store().replication().peers();
         peers.replicas.get(&self.client.id).is_some_and(|replica| replica.needs_full_sync)
     }
 

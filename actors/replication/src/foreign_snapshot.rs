@@ -45,7 +45,7 @@ impl ReplicaLink<'_> {
         if let Some(why) = self.explain_unloadable_library() {
             return Ok(Some(format!("{why}. Change or delete that library")));
         }
-        let highest = self.node.store.shards.suspend().await.survey().highest_database.unwrap_or(0);
+        let highest = self.node.store().shards().suspend().await.survey().highest_database.unwrap_or(0);
         let lack = self.explain_missing_database(highest as u64).await?;
         Ok(lack.map(|why| format!("{why}, which has keys. It needs the primary's setting `databases`")))
     }
@@ -59,8 +59,8 @@ impl ReplicaLink<'_> {
         if let Some(why) = self.find_fatal().await? {
             return Ok(Some(why));
         }
-        let store = &self.node.store;
-        let survey = store.shards.suspend().await.survey();
+        let store = self.node.store();
+        let survey = store.shards().suspend().await.survey();
         if let Some(key) = survey.newest_stream {
             if let Some(why) = self.explain_lack("xnack").await? {
                 return Ok(Some(format!(
@@ -70,7 +70,7 @@ impl ReplicaLink<'_> {
             self.profile.confirm_version_12();
         }
         let needs_version_12 = self.profile.may_read_version_12()
-            && check_readable(&mut store.shards.suspend().await, self.profile.field_expiry()).is_err();
+            && check_readable(&mut store.shards().suspend().await, self.profile.field_expiry()).is_err();
         if needs_version_12 && self.keep_alive(self.support_of(named("hpexpireat"))).await? == Support::Present {
             self.profile.confirm_version_12();
         }
@@ -87,11 +87,11 @@ impl ReplicaLink<'_> {
 
     /// Takes a snapshot up to its first key that the replica cannot read.
     async fn try_snapshot(&mut self) -> Result<Option<String>, LinkError> {
-        let store = &self.node.store;
+        let store = self.node.store();
         let (sender, mut pieces) = mpsc::channel(1);
         let snapshot = {
             let mut held = self.hold_when(may_cut).await?;
-            let head = store.log.head();
+            let head = store.log().head();
             let target = SnapshotTarget::Links(vec![sender]);
             let transfer = SyncTransfer { slots: None, target, head, dialect: RdbDialect::Default };
             let (plan, ended) = store.begin_transfer(&mut held, transfer).ok_or(SnapshotError::Cancelled)?;

@@ -11,18 +11,18 @@ use simurgh_store::persistence::Store;
 
 /// Fails if a link of `epoch` may no longer change anything. The answer lasts for as long as the shards stay suspended.
 pub(super) fn check_epoch(store: &Store, epoch: u64) -> Result<(), LinkError> {
-    if store.replication.epoch() == epoch && !store.shutdown.is_asked() { Ok(()) } else { Err(LinkError::Killed) }
+    if store.replication().epoch() == epoch && !store.shutdown().is_asked() { Ok(()) } else { Err(LinkError::Killed) }
 }
 
 async fn change<R>(store: &Store, epoch: u64, step: impl FnOnce() -> R) -> Result<R, LinkError> {
-    store.shards.between_requests(|| check_epoch(store, epoch).map(|()| step())).await
+    store.shards().between_requests(|| check_epoch(store, epoch).map(|()| step())).await
 }
 
 /// Keeps this node's own changes out of the stream. Returns what a primary may continue.
 ///
 /// REPLICAOF cannot do this itself, because the writes of its own transaction still belong in the stream.
 pub(super) async fn begin_relay(store: &Store, epoch: u64) -> Result<Option<StreamHead>, LinkError> {
-    let log = &store.log;
+    let log = store.log();
     let step = || {
         log.tell_stream(StreamEvent::RelayBegun);
         (log.has_backlog() && !log.status().needs_full_sync).then(|| log.head())
@@ -38,8 +38,8 @@ pub(super) async fn continue_as(
     ancestry: &Ancestry,
 ) -> Result<(), LinkError> {
     let step = || {
-        store.log.tell_stream(StreamEvent::ContinuedAs(id));
-        store.log.tell_stream(StreamEvent::AncestryLearned(ancestry));
+        store.log().tell_stream(StreamEvent::ContinuedAs(id));
+        store.log().tell_stream(StreamEvent::AncestryLearned(ancestry));
     };
     change(store, epoch, step).await
 }
@@ -53,13 +53,13 @@ pub(super) async fn continue_in_group(
     ancestry: &Ancestry,
 ) -> Result<(), LinkError> {
     let step = || {
-        store.log.tell_stream(StreamEvent::EpochsExpected { group, ids: ancestry.ids().chain([id]).collect() });
-        store.log.tell(LogEvent::EndConfirmed);
+        store.log().tell_stream(StreamEvent::EpochsExpected { group, ids: ancestry.ids().chain([id]).collect() });
+        store.log().tell(LogEvent::EndConfirmed);
     };
     change(store, epoch, step).await
 }
 
 /// Gives the stream an id that no primary knows, so that the next link makes a full sync.
 pub(super) async fn forget(store: &Store, epoch: u64) -> Result<(), LinkError> {
-    change(store, epoch, || store.log.tell_stream(StreamEvent::HistoryForgotten)).await
+    change(store, epoch, || store.log().tell_stream(StreamEvent::HistoryForgotten)).await
 }

@@ -34,7 +34,7 @@ struct OffsetSample {
 }
 
 fn interval(node: &Node) -> Option<Duration> {
-    let bound_ms = node.configuration.current().config.replication.read_lag_ms_max;
+    let bound_ms = node.configuration().current().config.replication.read_lag_ms_max;
     (bound_ms > 0).then(|| Duration::from_millis((bound_ms / QUESTIONS_PER_BOUND).clamp(1, 1000) as u64))
 }
 
@@ -42,7 +42,7 @@ fn interval(node: &Node) -> Option<Duration> {
 pub(super) async fn measure_lag(node: &Node, epoch: u64, primary: &HostPort) {
     let mut logged = String::new();
     loop {
-        node.store.news.until(Topic::State, || interval(node).is_some()).await;
+        node.store().news().until(Topic::State, || interval(node).is_some()).await;
         if let Err(error) = Box::pin(probe(node, epoch, primary)).await
             && error.to_string() != logged
         {
@@ -61,7 +61,7 @@ async fn probe(node: &Node, epoch: u64, primary: &HostPort) -> Result<(), LinkEr
         let sample = ask_offset(node, &mut socket).await?;
         samples.truncate(if samples.back().is_some_and(|last| last.id == sample.id) { SAMPLES_MAX } else { 0 });
         samples.push_back(sample);
-        let head = node.store.log.head();
+        let head = node.store().log().head();
         while let Some(reached) = samples.pop_front_if(|sample| head.has_reached(&sample.id, sample.offset)) {
             RoleState::of(node).hear_primary(epoch, PrimaryNews::CurrentAt(reached.at_ms));
         }

@@ -45,7 +45,7 @@ pub(super) struct MemberFeed {
 impl ReplicaLink<'_> {
     /// Ends the link of a process whose place in the group another has taken.
     pub(super) fn check_ticket(&self) -> Result<(), LinkError> {
-        let Some((claim, view)) = self.profile.member.zip(self.node.group.view()) else { return Ok(()) };
+        let Some((claim, view)) = self.profile.member.zip(self.node.group().view()) else { return Ok(()) };
         let has_ticket = self.client.member.get().is_some_and(|login| login.ticket.is_current(&view));
         let is_valid = has_ticket || view.node(claim.node).is_none();
         if is_valid { Ok(()) } else { Err(LinkError::Refused("it must prove again that it is a member".to_owned())) }
@@ -54,9 +54,9 @@ impl ReplicaLink<'_> {
     /// Sends bytes of the stream, in a frame if this is a member's link.
     pub(super) async fn write_stream(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
         let Some(claim) = self.profile.member else { return self.write(bytes).await };
-        let log = &self.node.store.log;
+        let log = self.node.store().log();
         let committed = log.progress().committed.filter(|end| end.epoch == claim.epoch);
-        let tells_time = self.node.store.log.stream().verbatim_from.is_some();
+        let tells_time = self.node.store().log().stream().verbatim_from.is_some();
         let terms = LinkTerms { is_unhurried: self.feed.is_unhurried, tells_time };
         self.feed.sent =
             LinkFrame { committed_offset: committed.map_or(0, |end| end.offset), round: log.begin_round(), terms };
@@ -70,27 +70,27 @@ impl ReplicaLink<'_> {
 
     /// The member has synced up to `offset`, and has answered `round`.
     pub(super) fn note_member_ack(&mut self, claim: MemberClaim, offset: u64, round: u64) {
-        let store = &self.node.store;
+        let store = self.node.store();
         let core = self.client.core();
         self.feed.answered_round = round;
-        store.log.tell(LogEvent::Acked { member: claim, offset, round, core });
+        store.log().tell(LogEvent::Acked { member: claim, offset, round, core });
         // The member serves reads once what it has at first is committed. An earlier wish could drop this very member.
         if let Some(first) = self.feed.first_offset.take_if(|first| *first <= offset) {
-            store.log.want(core, Wish::OffsetCommitted(first));
+            store.log().want(core, Wish::OffsetCommitted(first));
         }
-        store.news.announce(Topic::Log);
+        store.news().announce(Topic::Log);
     }
 
     pub(super) async fn feed_member(&mut self, claim: MemberClaim) -> Result<(), LinkError> {
         let (node, core, mut bytes) = (self.node, self.client.core(), Vec::new());
-        let heartbeat = Duration::from_millis(node.configuration.current().config.group_timeout_ms) / HEARTBEATS;
-        let mut head = node.store.log.stream().marked_head;
+        let heartbeat = Duration::from_millis(node.configuration().current().config.group_timeout_ms) / HEARTBEATS;
+        let mut head = node.store().log().stream().marked_head;
         let (mut sent, mut hurried_offset, mut patience, mut pacer) = (head, 0, heartbeat, Pacer::default());
         self.feed.first_offset = head.map(|head| head.offset);
-        node.store.log.want(core, Wish::MarkSynced(head.map_or(0, |head| head.file_position)));
+        node.store().log().want(core, Wish::MarkSynced(head.map_or(0, |head| head.file_position)));
         loop {
             if let Some(head) = head {
-                node.store.log.tell(LogEvent::Sent {
+                node.store().log().tell(LogEvent::Sent {
                     epoch: claim.epoch,
                     offset: head.offset,
                     position: head.file_position,
@@ -100,9 +100,9 @@ impl ReplicaLink<'_> {
             self.write_stream(&bytes).await?;
             if let Some(head) = sent.filter(|sent| !self.feed.is_unhurried && sent.offset > hurried_offset) {
                 (hurried_offset, patience) = (head.offset, NOTICE_DELAY);
-                node.store.log.want(core, Wish::MarkSynced(head.file_position));
-                if bytes.len() < FULL_FRAME_BYTES && node.store.log.status().is_paced() {
-                    self.wait(pacer.after(&node.store.log, core, head.file_position)).await?;
+                node.store().log().want(core, Wish::MarkSynced(head.file_position));
+                if bytes.len() < FULL_FRAME_BYTES && node.store().log().status().is_paced() {
+                    self.wait(pacer.after(node.store().log(), core, head.file_position)).await?;
                 }
             }
             // Lets this core's clients run, so that one frame carries all their changes.
@@ -121,11 +121,11 @@ impl ReplicaLink<'_> {
     /// Ready with the stream's head if there are new bytes, and without if only a round or a sync is asked for. One round is under way at a
     /// time, and the next serves all reads that came meanwhile.
     fn poll_due(&mut self, cx: &mut Context<'_>, bytes: &mut Vec<u8>) -> Poll<Result<Option<StreamHead>, LinkError>> {
-        let store = &self.node.store;
+        let store = self.node.store();
         let reader = self.reader.as_ref().expect("a sync has its reader");
-        let (round, is_asynchronous) = (self.feed.sent.round, !store.log.status().waits_for_quorum);
+        let (round, is_asynchronous) = (self.feed.sent.round, !store.log().status().waits_for_quorum);
         // This is read before the stream, so the frame has all that is wanted.
-        let asked = store.log.poll_asked(cx.waker());
+        let asked = store.log().poll_asked(cx.waker());
         let is_round_due = asked.round > round && self.feed.answered_round >= round;
         let head = match reader.poll_read(cx.waker(), bytes)? {
             Poll::Ready(end) => Some(end.marked_head),

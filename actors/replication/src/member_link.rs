@@ -67,7 +67,7 @@ impl PrimaryLink<'_> {
                 self.receive_snapshot(checked(&id)?, offset).await.map(|()| None)
             }
             HandshakeStep::Continue(Some(id)) => {
-                let (id, store) = (checked(&id)?, &self.node.store);
+                let (id, store) = (checked(&id)?, self.node.store());
                 if let Some(undo) = self.undo.take() {
                     *self.undo_attempts = Box::pin(undo.perform(self, id, applier()?)).await?;
                     return Ok(Some(Detour::Undo));
@@ -86,21 +86,21 @@ impl PrimaryLink<'_> {
     }
 
     pub(super) async fn follow_as_member(&mut self, mut applier: StreamApplier) -> Result<Infallible, LinkError> {
-        let store = &self.node.store;
+        let store = self.node.store();
         let (mut splitter, mut reader, mut progress) =
             (CommandSplitter::default(), LinkReader::default(), MemberProgress::default());
         reader.strip(&mut self.input, 0);
         let mut knows_terms = false;
         loop {
             if reader.has_begun && !std::mem::replace(&mut knows_terms, true) {
-                store.log.tell_stream(StreamEvent::TimesExpected(reader.newest.terms.tells_time));
+                store.log().tell_stream(StreamEvent::TimesExpected(reader.newest.terms.tells_time));
             }
             let applied = self.apply_as_member(&mut splitter, &mut applier).await?;
-            let head = store.log.stream().marked_head.ok_or_else(|| self.give_up_copy())?;
+            let head = store.log().stream().marked_head.ok_or_else(|| self.give_up_copy())?;
             // A round is answered only by a node that has promised no later epoch since it received the round.
-            check_epoch(&self.node.store, self.epoch)?;
+            check_epoch(self.node.store(), self.epoch)?;
             if reader.take_wish_for_sync(applied == Applied::All) | applier.take_question() {
-                store.log.want(CORE, Wish::MarkSynced(head.file_position));
+                store.log().want(CORE, Wish::MarkSynced(head.file_position));
             }
             let has_file = self.note_head(&mut progress, &head);
             self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
@@ -123,15 +123,15 @@ impl PrimaryLink<'_> {
             let synced = poll_fn(|cx| {
                 let Some((position, _)) = progress.awaited else { return Poll::Pending };
                 if std::mem::replace(&mut progress.wakes_at, position) != position {
-                    store.log.wake_when_kept(CORE, Promise::Synced, position, cx.waker());
+                    store.log().wake_when_kept(CORE, Promise::Synced, position, cx.waker());
                 }
-                if store.log.kept(Promise::Synced) >= position { Poll::Ready(()) } else { Poll::Pending }
+                if store.log().kept(Promise::Synced) >= position { Poll::Ready(()) } else { Poll::Pending }
             });
             let has_more_to_tell = async {
                 if has_file {
                     synced.await;
                 } else {
-                    store.news.until(Topic::State, || store.log.status().stage.is_as_promised()).await;
+                    store.news().until(Topic::State, || store.log().status().stage.is_as_promised()).await;
                 }
             };
             unless(has_more_to_tell, self.receive(TICK)).await.transpose()?;
@@ -156,16 +156,16 @@ impl PrimaryLink<'_> {
     }
 
     fn give_up_copy(&self) -> LinkError {
-        self.node.store.log.tell_stream(StreamEvent::HistoryForgotten);
+        self.node.store().log().tell_stream(StreamEvent::HistoryForgotten);
         LinkError::Refused("this node could not load all of the primary's data, so its copy does not count".to_owned())
     }
 
     /// Notes what was applied, and the syncs that have ended. Returns whether a restart would find them.
     fn note_head(&self, progress: &mut MemberProgress, head: &StreamHead) -> bool {
-        let log = &self.node.store.log;
+        let log = self.node.store().log();
         if head.offset - progress.indexed_offset >= INDEX_BYTES {
             progress.indexed_offset = head.offset;
-            self.node.store.files.index_end(&self.node.store.log);
+            self.node.store().files().index_end(self.node.store().log());
         }
         progress.unsynced.push(head.offset, head.file_position);
         progress.uncommitted.push(head.offset, head.file_position);
@@ -194,17 +194,17 @@ impl PrimaryLink<'_> {
 
     /// Releases the replies of this node's clients up to the committed offset.
     fn note_commit(&self, progress: &mut MemberProgress, offset: u64, applied: u64) {
-        let store = &self.node.store;
+        let store = self.node.store();
         planted!(MemberShowsUncommitted, let offset = u64::MAX);
         let position = progress.uncommitted.position_within(offset).filter(|_| offset > 0);
         progress.uncommitted.forget_before(offset);
-        if let Some(position) = position.filter(|position| *position > store.log.kept(Promise::Quorum)) {
-            store.log.tell(LogEvent::CommitHeard { position, core: CORE });
+        if let Some(position) = position.filter(|position| *position > store.log().kept(Promise::Quorum)) {
+            store.log().tell(LogEvent::CommitHeard { position, core: CORE });
             let epoch = self.member.map_or(0, |claim| claim.epoch);
             sim_hooks::report_fact(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(applied) }));
         }
         if offset > 0 && progress.readable_from.is_some_and(|from| from <= offset) {
-            store.log.tell(LogEvent::CopyTrusted);
+            store.log().tell(LogEvent::CopyTrusted);
         }
     }
 
@@ -213,7 +213,7 @@ impl PrimaryLink<'_> {
         let since_ns = progress.awaited.map_or_else(time::monotonic_ns, |(_, since_ns)| since_ns);
         let in_step = LinkHealth::InStep { since_ns, has_caught_up: progress.has_caught_up };
         if self.tell_applied(if can_acknowledge { in_step } else { LinkHealth::Unready }) {
-            self.node.store.log.wakes_group.notify_one();
+            self.node.store().log().wakes_group.notify_one();
         }
     }
 
@@ -222,7 +222,7 @@ impl PrimaryLink<'_> {
         if std::mem::replace(&mut progress.told, news) == news && seconds_since(self.sent_ns) < 1 {
             return Ok(());
         }
-        let applied = if self.node.store.awaits_base() { 0 } else { applied };
+        let applied = if self.node.store().awaits_base() { 0 } else { applied };
         let report = ReplicaReport { applied: Some(applied), synced: Some(progress.synced_offset), round: Some(round) };
         if let Some(MemberClaim { node, epoch, .. }) = self.member {
             sim_hooks::report_fact(|| GroupFact::Acknowledged { node, epoch });

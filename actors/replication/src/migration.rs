@@ -45,7 +45,7 @@ pub struct Migration {
 impl Migration {
     /// Returns the numbers of the keys that the target has confirmed, and the first error.
     pub async fn run(self, node: Arc<Node>, client: Arc<ClientShared>) -> (Vec<usize>, Result<(), MigrationError>) {
-        let stopped = node.store.news.until(Topic::State, || node.store.shutdown.is_asked());
+        let stopped = node.store().news().until(Topic::State, || node.store().shutdown().is_asked());
         let cancelled = unless(stopped, client.until_killed());
         let mut confirmed = Vec::new();
         let result = unless(cancelled, self.transfer(&node, client.core(), &mut confirmed)).await;
@@ -53,10 +53,10 @@ impl Migration {
     }
 
     async fn transfer(&self, node: &Node, core: usize, confirmed: &mut Vec<usize>) -> Result<(), MigrationError> {
-        let store = &node.store;
+        let store = node.store();
         if let Some(position) = self.quorum_position {
-            store.log.want(core, Wish::Committed(position));
-            let committed = store.log.until_kept(core, Some(Promise::Quorum), position);
+            store.log().want(core, Wish::Committed(position));
+            let committed = store.log().until_kept(core, Some(Promise::Quorum), position);
             time::timeout(self.timeout, committed).await.map_err(|_| MigrationError::Uncommitted)?;
         }
         let mut socket = self.open(node).await?;
@@ -69,13 +69,13 @@ impl Migration {
             }
         }
         if exchange.is_sent() {
-            node.migration_sockets.keep(self.target.clone(), socket);
+            node.migration_sockets().keep(self.target.clone(), socket);
         }
         result
     }
 
     async fn open(&self, node: &Node) -> Result<NetStream, MigrationError> {
-        if let Some(socket) = node.migration_sockets.take(&self.target) {
+        if let Some(socket) = node.migration_sockets().take(&self.target) {
             match self.greet(socket).await {
                 Err(MigrationError::Link { is_timeout: false, .. }) => {}
                 result => return result,

@@ -26,20 +26,20 @@ const UNKNOWN_COMMAND: &[u8] = b"-ERR unknown command";
 
 /// The name that `rename-command` gives a command here. The servers of one group mostly share their renames.
 pub(super) fn new_name_of<'a>(node: &'a Node, original: &str) -> Option<&'a [u8]> {
-    let found = node.configuration.renames.pairs().find(|(name, _)| name.eq_ignore_ascii_case(original));
+    let found = node.configuration().renames.pairs().find(|(name, _)| name.eq_ignore_ascii_case(original));
     found.map(|(_, name)| name).filter(|name| !name.is_empty())
 }
 
 /// Connects to another server, with TLS if the directive `tls` is on.
 pub async fn connect_to(node: &Node, peer: &HostPort, tls: ConfigKey) -> std::io::Result<NetStream> {
-    let source = node.configuration.current().settings.text(ConfigKey::BindSourceAddr);
+    let source = node.configuration().current().settings.text(ConfigKey::BindSourceAddr);
     let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
-    let book = node.store.log.status().is_in_group.then_some(&node.addresses);
+    let book = node.store().log().status().is_in_group.then_some(node.addresses());
     simurgh_protocol::planted!(NamesForgotten, let book = None);
     let socket = connect_by(book, &peer.host, peer.port, source.as_deref()).await?;
     let _ = socket.set_nodelay(true);
-    if node.configuration.current().settings.on(tls) {
-        node.tls.secure_link(socket, &peer.host).await
+    if node.configuration().current().settings.on(tls) {
+        node.tls().secure_link(socket, &peer.host).await
     } else {
         Ok(socket)
     }
@@ -81,28 +81,28 @@ pub(super) async fn request_until_ready(
 }
 
 pub(super) fn timeout_of(node: &Node) -> Duration {
-    Duration::from_secs(node.configuration.current().config.replication.timeout_seconds)
+    Duration::from_secs(node.configuration().current().config.replication.timeout_seconds)
 }
 
 /// `masterauth`. The nodes of a group mostly have one password, so there `requirepass` stands in for it.
 pub fn password_of(node: &Node) -> Option<Secret> {
-    let live = node.configuration.current();
-    let own = || live.settings.secret(ConfigKey::RequirePass).filter(|_| node.store.log.status().is_in_group);
+    let live = node.configuration().current();
+    let own = || live.settings.secret(ConfigKey::RequirePass).filter(|_| node.store().log().status().is_in_group);
     live.settings.secret(ConfigKey::MasterAuth).or_else(own)
 }
 
 /// `masteruser`. A member names even the default user, who takes any password that way once it has `nopass`.
 pub(super) fn user_of(node: &Node) -> Option<Vec<u8>> {
-    let default = || node.store.log.status().is_in_group.then(|| DEFAULT_USER.to_vec());
-    node.configuration.current().config.replication.user.clone().or_else(default)
+    let default = || node.store().log().status().is_in_group.then(|| DEFAULT_USER.to_vec());
+    node.configuration().current().config.replication.user.clone().or_else(default)
 }
 
 /// Whether a primary with these users would let this node log in and follow it.
 pub fn admits_members(node: &Node, users: &AclUsers) -> bool {
-    let live = node.configuration.current();
-    let has_ticket = live.settings.secret(ConfigKey::GroupSecret).is_some() && node.group.view().is_some();
+    let live = node.configuration().current();
+    let has_ticket = live.settings.secret(ConfigKey::GroupSecret).is_some() && node.group().view().is_some();
     // Migrations of slots and the probe of the lag log in as a user even then.
-    if has_ticket && !node.store.layout.hasher.is_for_cluster() && live.config.replication.read_lag_ms_max == 0 {
+    if has_ticket && !node.store().layout().hasher.is_for_cluster() && live.config.replication.read_lag_ms_max == 0 {
         return true;
     }
     let name = live.config.replication.user.as_deref().unwrap_or(DEFAULT_USER);
@@ -125,10 +125,10 @@ pub(super) async fn sign_in_at_target(node: &Node, target: &HostPort) -> Result<
 
 /// Connects to the node of another group that has this address in the map. `tls-cluster yes` chooses its TLS port.
 async fn connect_to_group(node: &Node, address: &HostPort) -> Result<NetStream, LinkError> {
-    let settings = &node.configuration.current().settings;
+    let settings = &node.configuration().current().settings;
     let (mut peer, mut tls) = (address.clone(), ConfigKey::TlsReplication);
     if settings.on(ConfigKey::TlsCluster) && !settings.on(tls) {
-        let map = node.group.view().and_then(|view| view.map.clone());
+        let map = node.group().view().and_then(|view| view.map.clone());
         let entry = map.iter().flat_map(|map| map.nodes.values()).find(|entry| entry.address.for_clients() == *address);
         let refusal = || LinkError::Refused("it has no tls-port, and this node has tls-cluster yes".to_owned());
         peer.port = entry.and_then(|entry| entry.client_port(true)).ok_or_else(refusal)?;
@@ -140,8 +140,8 @@ async fn connect_to_group(node: &Node, address: &HostPort) -> Result<NetStream, 
 /// A connection to the primary of `group`. The password counts only if there is no `group-secret`, or that primary has another one.
 async fn sign_in_as_peer(node: &Node, (group, primary): (GroupId, &HostPort)) -> Result<NetStream, LinkError> {
     let mut socket = connect_to_group(node, primary).await?;
-    let secret = node.configuration.current().settings.secret(ConfigKey::GroupSecret).unwrap_or_default();
-    if let Some(ticket) = node.group.view().and_then(|view| PeerTicket::issue(&view, group, &secret))
+    let secret = node.configuration().current().settings.secret(ConfigKey::GroupSecret).unwrap_or_default();
+    if let Some(ticket) = node.group().view().and_then(|view| PeerTicket::issue(&view, group, &secret))
         && authenticate(node, &mut socket, Some(PEER_LOGIN), ticket.as_bytes()).await? == b"+OK"
     {
         return Ok(socket);
@@ -186,8 +186,8 @@ pub async fn ask_peer(
     let mut request = Vec::new();
     let words = [&[new_name_of(node, name).unwrap_or(name.as_bytes())], arguments].concat();
     encode_command(&mut request, words.into_iter());
-    let pool = core.map(|core| node.peers.of_core(core));
-    let needs_tls = node.configuration.current().settings.on(ConfigKey::TlsCluster);
+    let pool = core.map(|core| node.peers().of_core(core));
+    let needs_tls = node.configuration().current().settings.on(ConfigKey::TlsCluster);
     let mut pooled = pool.and_then(|pool| pool.take(peer)).filter(|socket| socket.is_tls() || !needs_tls);
     loop {
         let is_pooled = pooled.is_some();

@@ -61,11 +61,11 @@ impl ParseAhead {
     /// With a storage engine a batch may end early, so nobody knows where the next one begins.
     pub fn begin(node: &Arc<Node>, input: &Arc<Vec<u8>>, start: usize, batch_bytes: usize) -> Option<Self> {
         let is_worth_it = input.len() - start >= 2 * batch_bytes && input.len() <= INPUT_BYTES_MAX;
-        if !is_worth_it || node.store.engine.is_some() || node.store.puts_off_changes() {
+        if !is_worth_it || node.store().engine().is_some() || node.store().puts_off_changes() {
             return None;
         }
         // The link runs on the first core.
-        let other_core = node.cores.get()?.get(1..)?.last()?;
+        let other_core = node.cores().get()?.get(1..)?.last()?;
         let (sender, receiver) = mpsc::channel(BATCHES_AHEAD);
         other_core.spawn(parse(node.clone(), input.clone(), start, sender));
         Some(Self(receiver))

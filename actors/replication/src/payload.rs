@@ -33,13 +33,13 @@ impl Payload {
 
 /// Whether the kernel might kill the process while it loads a snapshot beside its data. An engine keeps both on its disk.
 pub(super) fn lacks_room_for_second_copy(store: &Store) -> bool {
-    let Some(container) = store.configuration.current().settings.container else { return false };
-    store.engine.is_none() && store.memory.allocated_bytes().unwrap_or(0) as u64 > container.replication_bytes()
+    let Some(container) = store.configuration().current().settings.container else { return false };
+    store.engine().is_none() && store.memory().allocated_bytes().unwrap_or(0) as u64 > container.replication_bytes()
 }
 
 /// Deletes the file of [`PrimaryLink::store_payload`].
 pub(super) async fn discard_payload(store: &Store) {
-    let _ = store.disk.unlink(&sync_file_name(FILE_OWNER)).await;
+    let _ = store.disk().unlink(&sync_file_name(FILE_OWNER)).await;
 }
 
 impl PrimaryLink<'_> {
@@ -62,7 +62,8 @@ impl PrimaryLink<'_> {
                 Ok(Some(piece))
             }
             Payload::File { offset, .. } => {
-                let piece = self.node.store.disk.read_range(&sync_file_name(FILE_OWNER), *offset, PIECE_BYTES).await?;
+                let piece =
+                    self.node.store().disk().read_range(&sync_file_name(FILE_OWNER), *offset, PIECE_BYTES).await?;
                 *offset += piece.len() as u64;
                 Ok(Some(piece).filter(|piece| !piece.is_empty()))
             }
@@ -77,7 +78,7 @@ impl PrimaryLink<'_> {
                  or set repl-diskless-load flushdb"
             ))
         };
-        let mut file = match self.node.store.disk.create(&sync_file_name(FILE_OWNER)).await {
+        let mut file = match self.node.store().disk().create(&sync_file_name(FILE_OWNER)).await {
             // Only a cache runs on such a disk.
             Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => return Ok(payload),
             created => created.map_err(|error| refusal(&error))?,

@@ -71,11 +71,11 @@ pub(super) struct LinkOrder {
 impl LinkOrder {
     /// `None` if the node follows no primary.
     pub fn of(node: &Arc<Node>, dispatch: Dispatch) -> Option<Self> {
-        let peers = node.store.replication.peers();
+        let peers = node.store().replication().peers();
         let (Role::Replica(primary) | Role::Handing { target: primary, .. }) = peers.role().clone() else {
             return None;
         };
-        let epoch = node.store.replication.epoch();
+        let epoch = node.store().replication().epoch();
         Some(Self { node: node.clone(), dispatch, epoch, primary, member: peers.member })
     }
 }
@@ -130,7 +130,7 @@ impl Drop for PrimaryLink<'_> {
 
 /// A member's primary sends all the time, so a silent connection is soon given up.
 pub(super) fn patience_of(node: &Node, member: Option<MemberClaim>) -> Duration {
-    let group_timeout = || Duration::from_millis(node.configuration.current().config.group_timeout_ms);
+    let group_timeout = || Duration::from_millis(node.configuration().current().config.group_timeout_ms);
     member.map_or_else(|| timeout_of(node), |_| (group_timeout() * 2).max(MEMBER_PATIENCE_MIN))
 }
 
@@ -146,10 +146,10 @@ impl<'a> PrimaryLink<'a> {
         undo_attempts: &'a mut UndoAttempts,
     ) -> Result<Detour, LinkError> {
         let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
-        let history = history::begin_relay(&node.store, epoch).await?;
+        let history = history::begin_relay(node.store(), epoch).await?;
         let mut link = Self::connect(order, undo_attempts).await?;
         let own_epoch = history.and_then(|head| head.place()).map(|place| place.end.epoch);
-        link.may_reload = may_reload && node.configuration.current().config.append_only;
+        link.may_reload = may_reload && node.configuration().current().config.append_only;
         link.asks_for_fork = member.zip(own_epoch).is_some_and(|(claim, own)| own < claim.epoch);
         let step = link.negotiate(history).await?;
         let client = link.register()?;
@@ -163,7 +163,7 @@ impl<'a> PrimaryLink<'a> {
                 match link.follow_as_member(applier()?).await? {}
             }
             link.synchronize(step, primary).await?;
-            link.tell(PrimaryNews::Provenance(Provenance::Stream(node.store.log.head().lineage.id)));
+            link.tell(PrimaryNews::Provenance(Provenance::Stream(node.store().log().head().lineage.id)));
             match link.follow_stream(applier()?).await? {}
         };
         unless(killed, followed).await.unwrap_or(Err(LinkError::Killed))
@@ -198,14 +198,14 @@ impl<'a> PrimaryLink<'a> {
 
     fn register(&mut self) -> Result<Arc<ClientShared>, LinkError> {
         let address = PeerAddress { remote: self.socket.remote_address()?, local: self.socket.local_address()? };
-        let client = self.node.clients.add(address, 0, time::wall_ms(), usize::MAX).ok_or(LinkError::Killed)?;
+        let client = self.node.clients().add(address, 0, time::wall_ms(), usize::MAX).ok_or(LinkError::Killed)?;
         client.is_primary.store(true, Relaxed);
         Ok(self.client.insert(client).clone())
     }
 
     /// The handshake, and what its result means for a failover.
     async fn negotiate(&mut self, history: Option<StreamHead>) -> Result<HandshakeStep, LinkError> {
-        let (is_failover, mut has_asked) = (self.node.store.replication.peers().role().is_failing_over(), false);
+        let (is_failover, mut has_asked) = (self.node.store().replication().peers().role().is_failing_over(), false);
         let step = self.shake_hands(history, is_failover, &mut has_asked).await;
         self.is_fed = step.is_ok();
         let event = match &step {
@@ -216,7 +216,7 @@ impl<'a> PrimaryLink<'a> {
             Err(_) => return step,
         };
         let (done, handled) = oneshot::channel();
-        self.node.store.replication.tell(RoleMessage::TakeoverAnswered(self.epoch, event, done));
+        self.node.store().replication().tell(RoleMessage::TakeoverAnswered(self.epoch, event, done));
         let _ = handled.await;
         step
     }
@@ -229,19 +229,20 @@ impl<'a> PrimaryLink<'a> {
     ) -> Result<HandshakeStep, LinkError> {
         let user = user_of(self.node);
         self.set_stage(UpstreamStage::Handshake);
-        let live = self.node.configuration.current();
+        let live = self.node.configuration().current();
         let config = &live.config.replication;
         let reached = history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset));
         planted!(PsyncOffByOne, let reached = reached.map(|(id, offset)| (id, offset - 1)));
         let secret = live.settings.secret(ConfigKey::GroupSecret).unwrap_or_default();
         // While a group gets its first secret, the primary may or may not have it, so every other attempt tries it.
-        let attempts = self.node.store.replication.peers().upstream.as_ref().map_or(0, |upstream| upstream.attempts.0);
+        let attempts =
+            self.node.store().replication().peers().upstream.as_ref().map_or(0, |upstream| upstream.attempts.0);
         let coming = live
             .settings
             .secret(ConfigKey::GroupSecondSecret)
             .filter(|_| secret.is_empty() && attempts.is_multiple_of(2));
         let ticket =
-            self.node.group.view().and_then(|view| MemberTicket::issue(&view, coming.as_ref().unwrap_or(&secret)));
+            self.node.group().view().and_then(|view| MemberTicket::issue(&view, coming.as_ref().unwrap_or(&secret)));
         let password = password_of(self.node).filter(|_| ticket.is_none() || secret.is_empty());
         let mut handshake = ReplicaHandshake::new(&Greeting {
             ticket: ticket.as_deref(),
@@ -289,7 +290,7 @@ impl<'a> PrimaryLink<'a> {
             return self.receive_snapshot(fresh_id(), 0).await;
         }
         if let HandshakeStep::Continue(Some(id)) = step {
-            history::continue_as(&self.node.store, self.epoch, parse_id(&id)?, &self.ancestry).await?;
+            history::continue_as(self.node.store(), self.epoch, parse_id(&id)?, &self.ancestry).await?;
         }
         tracing::info!("Successful partial resynchronization with the primary {primary}");
         Ok(())
@@ -302,8 +303,8 @@ impl<'a> PrimaryLink<'a> {
             // Before the acknowledgement, so that WAIT does not count a write that has failed.
             let lacks_write = ForeignPrimary { node: self.node, epoch: self.epoch }.repair_if_due().await?;
             // The link counts as up once no restart would bring back the data from before the sync.
-            self.awaits_save = self.awaits_save && self.node.store.has_save_ahead();
-            let awaits_base = self.node.store.awaits_base();
+            self.awaits_save = self.awaits_save && self.node.store().has_save_ahead();
+            let awaits_base = self.node.store().awaits_base();
             let awaits_files = self.awaits_save || awaits_base;
             self.tell_applied(if awaits_files { LinkHealth::Unready } else { LinkHealth::Following });
             if let Some(ack) = applier.acknowledgement(seconds_since(self.sent_ns) >= 1, lacks_write).await
@@ -311,7 +312,7 @@ impl<'a> PrimaryLink<'a> {
             {
                 self.send(&ack).await?;
             }
-            let store = &self.node.store;
+            let store = self.node.store();
             let awaits_save = self.awaits_save;
             let awaited_sync = applier.awaited_sync();
             let has_more_to_tell = async {
@@ -321,11 +322,12 @@ impl<'a> PrimaryLink<'a> {
                 }
                 let is_saved = || awaits_save && !store.has_save_ahead();
                 let has_base = || awaits_base && !store.awaits_base();
-                let is_synced =
-                    |position| store.log.kept(Promise::Synced) >= position && store.log.status().stage == AofStage::On;
+                let is_synced = |position| {
+                    store.log().kept(Promise::Synced) >= position && store.log().status().stage == AofStage::On
+                };
                 let has_sync_ended =
-                    || awaited_sync.is_some_and(|at| is_synced(at) || store.log.status().stage == AofStage::Off);
-                store.news.until(Topic::Log, || is_saved() || has_base() || has_sync_ended()).await;
+                    || awaited_sync.is_some_and(|at| is_synced(at) || store.log().status().stage == AofStage::Off);
+                store.news().until(Topic::Log, || is_saved() || has_base() || has_sync_ended()).await;
             };
             match applied {
                 Applied::All => _ = unless(has_more_to_tell, self.receive(TICK)).await.transpose()?,
@@ -380,8 +382,8 @@ impl<'a> PrimaryLink<'a> {
     /// The same malformed bytes would come again, so only a full sync gets past them.
     fn give_up_stream(&self) {
         match self.member {
-            Some(_) => self.node.store.log.tell(LogEvent::FullSyncNeeded),
-            None => self.node.store.log.tell_stream(StreamEvent::HistoryForgotten),
+            Some(_) => self.node.store().log().tell(LogEvent::FullSyncNeeded),
+            None => self.node.store().log().tell_stream(StreamEvent::HistoryForgotten),
         }
     }
 
@@ -426,11 +428,11 @@ impl<'a> PrimaryLink<'a> {
         };
         let count = Some(read?).filter(|&count| count > 0).ok_or(LinkError::Closed)?;
         let usual_bytes = Knob::PrimaryRead.or(READ_BYTES);
-        let is_behind = count >= usual_bytes && !self.node.store.replication.peers().is_receiving_snapshot();
+        let is_behind = count >= usual_bytes && !self.node.store().replication().peers().is_receiving_snapshot();
         self.read_bytes = if is_behind { usual_bytes * READ_FACTOR_BEHIND } else { usual_bytes };
         self.note_heard();
-        self.node.stats.total_net_input_bytes.add(count as u64);
-        self.node.stats.total_net_repl_input_bytes.add(count as u64);
+        self.node.stats().total_net_input_bytes.add(count as u64);
+        self.node.stats().total_net_repl_input_bytes.add(count as u64);
         Ok(())
     }
 
@@ -441,7 +443,7 @@ impl<'a> PrimaryLink<'a> {
 
     /// A snapshot may pause for long, also in a group.
     fn patience(&self) -> Duration {
-        let is_loading = self.node.store.replication.peers().is_receiving_snapshot();
+        let is_loading = self.node.store().replication().peers().is_receiving_snapshot();
         patience_of(self.node, self.member.filter(|_| !is_loading))
     }
 

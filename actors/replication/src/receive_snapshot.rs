@@ -57,16 +57,16 @@ impl Drop for LoadingGuard<'_> {
 impl PrimaryLink<'_> {
     #[tracing::instrument(level = "debug", name = "sync", skip_all, fields(offset = offset))]
     pub(super) async fn receive_snapshot(&mut self, id: ReplicationId, offset: u64) -> Result<(), LinkError> {
-        let (node, store) = (self.node, &self.node.store);
+        let (node, store) = (self.node, self.node.store());
         self.set_stage(UpstreamStage::Sync { read: 0, total: 0 });
         planted!(EarlySwap | DataDroppedEarly, {
-            let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
-            store.adopt_snapshot(&mut store.shards.suspend().await, empty, id, offset);
+            let empty = Loader::start(store, Shard::all(store.layout())).await?.finish().await?;
+            store.adopt_snapshot(&mut store.shards().suspend().await, empty, id, offset);
         });
         let frame = PayloadFrame::parse(&self.read_line().await?)?;
         // After a mark, the stream waits for an acknowledgement.
         self.sends_acks |= matches!(frame, PayloadFrame::Mark(_));
-        let mode = node.configuration.current().config.replication.diskless_load;
+        let mode = node.configuration().current().config.replication.diskless_load;
         // A member unloads its data instead, and can take it back.
         if mode == DisklessLoad::Flush || self.member.is_some() || !lacks_room_for_second_copy(store) {
             return self.take_snapshot(Payload::Link(frame), mode, id, offset).await;
@@ -91,18 +91,18 @@ impl PrimaryLink<'_> {
         offset: u64,
     ) -> Result<(), LinkError> {
         let node = self.node;
-        let store = &node.store;
-        let loading = LoadingGuard::new(store.old_data(), mode, store.log.head().lineage.id == id);
+        let store = node.store();
+        let loading = LoadingGuard::new(store.old_data(), mode, store.log().head().lineage.id == id);
         if mode == DisklessLoad::Flush {
             self.keep_last_copy(id).await?;
             tracing::info!("Flushing the old data before the load");
-            let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
+            let empty = Loader::start(store, Shard::all(store.layout())).await?.finish().await?;
             replace_data(node, self.epoch, empty, None).await?;
         }
         if matches!(payload, Payload::File { .. }) {
             until_freed(store).await;
         }
-        if self.member.is_some() && store.shards.suspend().await.survey().keys > 0 {
+        if self.member.is_some() && store.shards().suspend().await.survey().keys > 0 {
             unload_member(node, self.epoch).await?;
         }
         tracing::info!("Loading the primary's snapshot");
@@ -118,7 +118,7 @@ impl PrimaryLink<'_> {
         let origin = DataOrigin { id, offset, ancestry: &self.ancestry, is_own: false };
         replace_data(node, self.epoch, loaded, Some(origin)).await?;
         if self.awaits_save {
-            store.snapshots.schedule(SnapshotJob::Save);
+            store.snapshots().schedule(SnapshotJob::Save);
         }
         drop(loading);
         tracing::info!("Full resync finished with success");
@@ -127,11 +127,11 @@ impl PrimaryLink<'_> {
 
     /// Sets the data aside if the stream `id` may lack it. If that fails, the sync does, and the data stays, unless it is a cache.
     async fn keep_last_copy(&mut self, id: ReplicationId) -> Result<(), LinkError> {
-        let store = &self.node.store;
+        let store = self.node.store();
         let provenance = RoleState::of(self.node).primary().map(|facts| facts.provenance);
-        let own = store.log.head();
+        let own = store.log().head();
         let may_be_lost = provenance.is_some_and(|provenance| provenance.may_be_lost_to(&own, id, &self.ancestry));
-        if !may_be_lost || store.log.status().is_in_group {
+        if !may_be_lost || store.log().status().is_in_group {
             return Ok(());
         }
         let mut writing = Box::pin(store.set_data_aside());
@@ -140,8 +140,8 @@ impl PrimaryLink<'_> {
             Ok(written) => written,
             Err(_) => writing.await,
         };
-        let live = store.configuration.current();
-        let is_cache = !live.config.append_only && live.config.save_points.is_empty() && store.engine.is_none();
+        let live = store.configuration().current();
+        let is_cache = !live.config.append_only && live.config.save_points.is_empty() && store.engine().is_none();
         match written {
             Ok(None) => {}
             Ok(Some(name)) => tracing::warn!(
@@ -164,15 +164,15 @@ impl PrimaryLink<'_> {
     }
 
     async fn load(&mut self, mut payload: Payload) -> Result<LoadedData, LinkError> {
-        let (store, name) = (&self.node.store, "the primary's snapshot".into());
+        let (store, name) = (self.node.store(), "the primary's snapshot".into());
         let total = payload.total();
         let mut read = 0;
-        store.loading.begin(total);
-        let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
+        store.loading().begin(total);
+        let mut loader = Loader::start(store, Shard::all(store.layout())).await?;
         let mut reader = loader.begin_rdb().await?;
         while let Some(piece) = self.next_piece(&mut payload).await? {
             read += piece.len() as u64;
-            store.loading.note_read(read);
+            store.loading().note_read(read);
             if !piece.is_empty() {
                 self.with_signs_of_life(loader.feed_rdb(&mut reader, &piece, &name, TRUSTED_BYTES)).await??;
                 self.set_stage(UpstreamStage::Sync { read, total });
@@ -217,16 +217,16 @@ pub(super) async fn replace_data(
     loaded: LoadedData,
     origin: Option<DataOrigin<'_>>,
 ) -> Result<(), LinkError> {
-    let store = &node.store;
+    let store = node.store();
     let (id, offset) = origin.map_or_else(|| (fresh_id(), 0), |origin| (origin.id, origin.offset));
-    let mut held = store.shards.suspend().await;
-    check_epoch(&node.store, epoch)?;
-    if store.log.status().is_in_group {
+    let mut held = store.shards().suspend().await;
+    check_epoch(node.store(), epoch)?;
+    if store.log().status().is_in_group {
         // Replies that wait have seen writes that the group has not kept.
-        if store.log.head().file_position > store.log.kept(Promise::Quorum) {
+        if store.log().head().file_position > store.log().kept(Promise::Quorum) {
             close_clients(&RoleHandles::of(node));
         }
-        store.log.tell(LogEvent::CopyReplaced);
+        store.log().tell(LogEvent::CopyReplaced);
     }
     store.forget_data(&held, origin.is_none());
     RoleState::of(node).hear_primary(epoch, PrimaryNews::DataReplaced);
@@ -235,9 +235,9 @@ pub(super) async fn replace_data(
     }
     store.adopt_snapshot(&mut held, loaded, id, offset);
     if let Some(origin) = origin {
-        store.log.tell_stream(StreamEvent::AncestryLearned(origin.ancestry));
+        store.log().tell_stream(StreamEvent::AncestryLearned(origin.ancestry));
     }
     held.send(ShardMessage::InvalidateCaches);
-    retry_waits(&node.clients);
+    retry_waits(node.clients());
     Ok(())
 }

@@ -80,7 +80,7 @@ pub(super) async fn serve_replica(
     ReplicaCandidate { profile, request }: ReplicaCandidate,
 ) {
     let address = attach(node, client, &profile, request);
-    let _ = socket.set_nodelay(!node.configuration.current().config.replication.gathers_packets);
+    let _ = socket.set_nodelay(!node.configuration().current().config.replication.gathers_packets);
     let mut link = ReplicaLink {
         node,
         client,
@@ -93,7 +93,7 @@ pub(super) async fn serve_replica(
         applied: 0,
         feed: MemberFeed::default(),
         is_streaming: false,
-        pace: LinkPace::new(&node.store.log, client.id),
+        pace: LinkPace::new(node.store().log(), client.id),
         socket,
         input,
         tick: Box::pin(time::sleep(TICK)),
@@ -102,7 +102,7 @@ pub(super) async fn serve_replica(
     };
     let Err(error) = link.run(&address).await else { return };
     if matches!(error, LinkError::Subscription(SubscriptionEnd::TooSlow)) {
-        node.stats.client_output_buffer_limit_disconnections.add(1);
+        node.stats().client_output_buffer_limit_disconnections.add(1);
     }
     let phase = if link.is_streaming { "" } else { " during its full sync" };
     // Members connect again at each new epoch.
@@ -141,7 +141,7 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
 impl Drop for ReplicaLink<'_> {
     fn drop(&mut self) {
         self.tell(ReplicaNews::Left);
-        self.node.store.news.announce(Topic::Replicas);
+        self.node.store().news().announce(Topic::Replicas);
     }
 }
 
@@ -149,15 +149,15 @@ impl ReplicaLink<'_> {
     async fn run(&mut self, address: &HostPort) -> Result<(), LinkError> {
         let mut readable_from = 0;
         if self.profile.needs_new_names() {
-            self.node.store.log.tell_stream(StreamEvent::NewNamesNeeded);
-            readable_from = self.node.store.log.stream().new_names_from;
+            self.node.store().log().tell_stream(StreamEvent::NewNamesNeeded);
+            readable_from = self.node.store().log().stream().new_names_from;
         }
         self.check_indexes().await?;
         if self.try_continue(readable_from).await? {
             tracing::info!("Partial resynchronization request from {address} accepted");
         } else {
             planted!(NoFullSync if self.request != SyncRequest::Full, return Err(LinkError::Closed));
-            self.node.stats.sync_full.add(1);
+            self.node.stats().sync_full.add(1);
             self.send_snapshot().await?;
             // An index may have come while the snapshot was awaited.
             self.check_indexes().await?;
@@ -175,11 +175,11 @@ impl ReplicaLink<'_> {
         let found = if let Some((id, offset)) = history { self.find_backlog(&id, offset).await? } else { None };
         let Some((id, first_bytes)) = found else {
             sometimes!(ContinuationRefused);
-            self.node.stats.sync_partial_err.add(1);
+            self.node.stats().sync_partial_err.add(1);
             return Ok(false);
         };
         self.is_streaming = true;
-        self.node.stats.sync_partial_ok.add(1);
+        self.node.stats().sync_partial_ok.add(1);
         self.set_stage(ReplicaStage::Online);
         let ancestry = self.ancestry_of(&id);
         let line = if self.profile.reads_new_id {
@@ -195,7 +195,7 @@ impl ReplicaLink<'_> {
 
     /// The earlier ids to tell this replica.
     pub fn ancestry_of(&self, id: &ReplicationId) -> Ancestry {
-        if self.profile.reads_ancestry() { self.node.store.log.ancestry_of(id) } else { Ancestry::default() }
+        if self.profile.reads_ancestry() { self.node.store().log().ancestry_of(id) } else { Ancestry::default() }
     }
 
     /// Looks in memory, then in the append-only file. Returns the stream's current id, and the bytes that the search has read.
@@ -204,10 +204,10 @@ impl ReplicaLink<'_> {
         id: &ReplicationId,
         offset: u64,
     ) -> Result<Option<(ReplicationId, Vec<u8>)>, LinkError> {
-        let store = &self.node.store;
+        let store = self.node.store();
         // Every election gives a group a new id, so its replicas are often more than one behind.
-        let follows_ancestry = store.log.status().is_in_group;
-        let Some(mut reader) = store.log.read_from(id, offset, follows_ancestry, Sources::All(store.log_files()))
+        let follows_ancestry = store.log().status().is_in_group;
+        let Some(mut reader) = store.log().read_from(id, offset, follows_ancestry, Sources::All(store.log_files()))
         else {
             return Ok(None);
         };
@@ -243,8 +243,8 @@ impl ReplicaLink<'_> {
             return Ok(());
         }
         planted!(GapInStream, return Ok(()));
-        let store = &self.node.store;
-        self.wait(store.log.until_kept(self.client.core(), self.promise(), store.log.head().file_position)).await?;
+        let store = self.node.store();
+        self.wait(store.log().until_kept(self.client.core(), self.promise(), store.log().head().file_position)).await?;
         self.check_applicable(bytes).await?;
         // A member's link keeps the buffer of its largest frame.
         for piece in bytes.chunks(WINDOW_BYTES) {
@@ -255,7 +255,7 @@ impl ReplicaLink<'_> {
 
     /// What bytes wait for before they leave. Only a member of the group gets what is not committed.
     pub fn promise(&self) -> Option<Promise> {
-        self.node.store.log.promise(None).filter(|_| self.profile.member.is_none())
+        self.node.store().log().promise(None).filter(|_| self.profile.member.is_none())
     }
 
     async fn send_stream(&mut self) -> Result<(), LinkError> {
@@ -277,7 +277,7 @@ impl ReplicaLink<'_> {
             let position = read.await??.position;
             let reader = self.reader.as_ref().filter(|_| self.throttles());
             self.pace.tell(reader.and_then(|reader| reader.offset().ok()));
-            self.wait(node.store.log.until_kept(self.client.core(), self.promise(), position)).await?;
+            self.wait(node.store().log().until_kept(self.client.core(), self.promise(), position)).await?;
             self.check_applicable(&bytes).await?;
             self.write(&bytes).await?;
             // Lets this core's clients run, so that one write carries all their changes.
@@ -288,7 +288,7 @@ impl ReplicaLink<'_> {
     /// Whether writers wait for this replica. In a group they wait for the majority.
     fn throttles(&self) -> bool {
         let is_replica = self.request != SyncRequest::Legacy && self.profile.member.is_none();
-        is_replica && self.node.configuration.current().config.replication.throttle_bytes > 0
+        is_replica && self.node.configuration().current().config.replication.throttle_bytes > 0
     }
 
     pub fn tell(&self, news: ReplicaNews) {
@@ -297,7 +297,7 @@ impl ReplicaLink<'_> {
 
     pub fn set_stage(&self, stage: ReplicaStage) {
         self.tell(ReplicaNews::Reached(stage));
-        self.node.store.news.announce(Topic::Replicas);
+        self.node.store().news().announce(Topic::Replicas);
     }
 
     pub async fn write(&mut self, mut bytes: &[u8]) -> Result<(), LinkError> {
@@ -307,8 +307,8 @@ impl ReplicaLink<'_> {
             if count == 0 {
                 return Err(LinkError::Closed);
             }
-            self.node.stats.total_net_output_bytes.add(count as u64);
-            self.node.stats.total_net_repl_output_bytes.add(count as u64);
+            self.node.stats().total_net_output_bytes.add(count as u64);
+            self.node.stats().total_net_repl_output_bytes.add(count as u64);
             self.client.net_output.fetch_add(count as u64, Relaxed);
             bytes = &bytes[count..];
         }
@@ -368,15 +368,15 @@ impl ReplicaLink<'_> {
             if let (Some(claim), Some(offset), Some(round)) = (self.profile.member, report.synced, report.round) {
                 self.note_member_ack(claim, offset, round);
             }
-            self.node.store.news.announce(Topic::Replicas);
+            self.node.store().news().announce(Topic::Replicas);
         }
         Ok(())
     }
 
     /// An online replica must acknowledge. Any other reader must at least take bytes.
     fn check_timeout(&self) -> Result<(), LinkError> {
-        let seconds = self.node.configuration.current().config.replication.timeout_seconds;
-        let since_ns = match self.node.store.replication.peers().replicas.get(&self.client.id) {
+        let seconds = self.node.configuration().current().config.replication.timeout_seconds;
+        let since_ns = match self.node.store().replication().peers().replicas.get(&self.client.id) {
             Some(replica) if replica.acknowledges && replica.stage == ReplicaStage::Online => Some(replica.heard_ns),
             Some(_) | None => self.writing_since_ns,
         };
@@ -402,11 +402,11 @@ impl ReplicaLink<'_> {
         let checked = self.check_distance();
         // Cutting a full sync would only start another, so its changes are left to the append-only file.
         if checked == Err(SubscriptionEnd::TooSlow) && !self.is_streaming {
-            let store = &self.node.store;
+            let store = self.node.store();
             let head = self.reader.take().map(|reader| reader.head);
             self.reader = head.and_then(|head| {
                 let id = head.lineage.id;
-                let reader = store.log.read_from(&id, head.offset, false, Sources::Files(store.log_files()));
+                let reader = store.log().read_from(&id, head.offset, false, Sources::Files(store.log_files()));
                 reader.filter(|reader| reader.head.lineage.id == id)
             });
         }
@@ -416,7 +416,7 @@ impl ReplicaLink<'_> {
     fn check_distance(&mut self) -> Result<(), SubscriptionEnd> {
         let behind = self.reader.as_ref().map_or(Ok(0), StreamReader::behind)?;
         self.client.stream_behind.store(behind, Relaxed);
-        let live = self.node.configuration.current();
+        let live = self.node.configuration().current();
         let limit = live.config.client_output_buffer_limits.replica;
         // Cutting a replica within the backlog would free nothing.
         if limit.soft_bytes == 0 || behind < limit.soft_bytes.max(live.config.replication.backlog_bytes) {

@@ -22,8 +22,8 @@ pub struct ReplicaConnection {
 /// Starts the link that serves the connection from now on.
 pub fn adopt_replica(ReplicaConnection { registered, seat, mut socket, input, candidate }: ReplicaConnection) {
     let (node, shared) = (registered.node.clone(), registered.shared.clone());
-    node.observers.forget(&shared);
-    core::spawn(node.store.supervisor.clone().task(services::REPLICA_LINK, async move {
+    node.observers().forget(&shared);
+    core::spawn(node.store().supervisor().clone().task(services::REPLICA_LINK, async move {
         Box::pin(serve_replica(&node, &shared, (&mut socket, input), candidate)).await;
         // A peer that sees the close must find the replica unlisted.
         drop((registered, seat));

@@ -40,7 +40,7 @@ pub(super) async fn ask_for_fork(link: &mut PrimaryLink<'_>) -> Result<Option<Fo
     let text = String::from_utf8_lossy(&line);
     let id = text.strip_prefix('+').and_then(|words| ReplicationId::parse(words.split(' ').next()?.as_bytes()));
     let id = id.ok_or_else(|| PeerError::refused("REPLCONF", &line))?;
-    Ok(link.node.store.log.fork_from(id, &Ancestry::parse(&text)))
+    Ok(link.node.store().log().fork_from(id, &Ancestry::parse(&text)))
 }
 
 /// All that a member needs from its primary to cut its log back.
@@ -77,9 +77,9 @@ impl Rewound {
 
     /// Returns false if the files cannot supply the data at the fork, so that a full sync is needed.
     pub async fn perform(self, node: &Arc<Node>, epoch: u64) -> Result<bool, LinkError> {
-        let store = &node.store;
+        let store = node.store();
         let Fork { offset, next_id, .. } = self.fork;
-        let before = store.log.head();
+        let before = store.log().head();
         if !unload_member(node, epoch).await? {
             return Err(LinkError::Refused("this node's append-only file does not hold its data yet".to_owned()));
         }
@@ -94,7 +94,7 @@ impl Rewound {
             Ok(None) => Err(format!("its increments do not have offset {offset}")),
             Err(error) => Err(error.to_string()),
         };
-        check_epoch(&node.store, epoch)?;
+        check_epoch(node.store(), epoch)?;
         let Ok((mut loaded, end)) = loaded.inspect_err(|why| tracing::warn!("This node needs a full sync: {why}"))
         else {
             return Ok(false);
@@ -108,17 +108,17 @@ impl Rewound {
         };
         planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
         let note = CutNote { end, id: origin.id, offset: origin.offset };
-        let is_noted = store.files.kept.note_cut(store, note).await;
+        let is_noted = store.files().kept.note_cut(store, note).await;
         RoleState::of(node).hear_primary(epoch, PrimaryNews::LoadedFiles);
-        let before_cut = [store.log.bytes_before(self.fork), self.select].concat();
+        let before_cut = [store.log().bytes_before(self.fork), self.select].concat();
         replace_data(node, epoch, loaded, Some(origin)).await?;
-        store.log.tell_stream(StreamEvent::KeptBeforeCut(before_cut));
+        store.log().tell_stream(StreamEvent::KeptBeforeCut(before_cut));
         sometimes!(LogRewound);
-        store.stats.group_log_cuts.add(1);
+        store.stats().group_log_cuts.add(1);
         sim_hooks::report_fact(|| GroupFact::Rewound {
             from: before.place(),
             fork: offset,
-            to: store.log.head().place(),
+            to: store.log().head().place(),
         });
         if is_noted {
             until_increment_begins(node).await;
@@ -129,17 +129,17 @@ impl Rewound {
 
 /// What a member applies before its next increment begins is only in the base, so a restore from the increments would lack it.
 async fn until_increment_begins(node: &Node) {
-    let begun = node.store.news.until(Topic::State, || node.store.log.status().stage != AofStage::Scheduled);
+    let begun = node.store().news().until(Topic::State, || node.store().log().status().stage != AofStage::Scheduled);
     let _ = time::timeout(INCREMENT_PATIENCE, begun).await;
 }
 
 /// Drops a member's data from memory. Returns false if it stays, because the files do not hold it.
 pub(super) async fn unload_member(node: &Node, epoch: u64) -> Result<bool, LinkError> {
-    let store = &node.store;
+    let store = node.store();
     if !store.is_unloaded() && settle_files(store, CORE).await {
         {
-            let mut held = store.snapshots.quiesce().await.suspend(&store.shards).await;
-            check_epoch(&node.store, epoch)?;
+            let mut held = store.snapshots().quiesce().await.suspend(store.shards()).await;
+            check_epoch(node.store(), epoch)?;
             unload(store, &mut held);
         }
         until_freed(store).await;
@@ -151,7 +151,7 @@ pub(super) async fn unload_member(node: &Node, epoch: u64) -> Result<bool, LinkE
 pub(super) async fn load_member(store: &Arc<Store>, role: &RoleState, epoch: u64) -> Result<(), LinkError> {
     tracing::info!("This member loads its own files again");
     let loaded = load_files(store, None).await?;
-    let mut held = store.shards.suspend().await;
+    let mut held = store.shards().suspend().await;
     check_epoch(store, epoch)?;
     role.hear_primary(epoch, PrimaryNews::LoadedFiles);
     put_back(store, &mut held, loaded);

@@ -42,7 +42,7 @@ impl<'a> ReplicaLink<'a> {
         // The backlog and the queue of changed values grow while shards are held, and shrink again after the sync.
         let _small_pages = SmallPages::begin();
         Box::pin(self.refuse_if_unreadable()).await?;
-        let is_diskless = self.node.configuration.current().config.replication.is_diskless
+        let is_diskless = self.node.configuration().current().config.replication.is_diskless
             && !RoleState::of(self.node).syncs_by_file();
         if self.profile.filter != SnapshotFilter::Everything {
             self.send_keyless().await
@@ -54,7 +54,7 @@ impl<'a> ReplicaLink<'a> {
             if matches!(sent, Err(LinkError::Snapshot(SnapshotError::Disk { .. }))) {
                 self.tell(ReplicaNews::FileFailed);
             }
-            let _ = self.node.store.disk.unlink(&path).await;
+            let _ = self.node.store().disk().unlink(&path).await;
             sent
         }
     }
@@ -73,7 +73,7 @@ impl<'a> ReplicaLink<'a> {
         let (head, bytes) = {
             let _held = self.hold_when(has_data).await?;
             let has_functions = self.profile.filter == SnapshotFilter::Functions;
-            (self.subscribe(false), keyless_snapshot(&self.node.store, has_functions))
+            (self.subscribe(false), keyless_snapshot(self.node.store(), has_functions))
         };
         self.announce(&head).await?;
         let mark = fresh_id();
@@ -124,10 +124,10 @@ impl<'a> ReplicaLink<'a> {
         self.keep_alive(snapshot.outcome()).await??;
         self.check_types(&snapshot, &mut 0).await?;
         self.set_stage(ReplicaStage::ReceivesFile);
-        let (length, mut sent) = (self.node.store.disk.length(path).await?, 0);
+        let (length, mut sent) = (self.node.store().disk().length(path).await?, 0);
         self.write(format!("${length}\r\n").as_bytes()).await?;
         while sent < length {
-            let piece = self.node.store.disk.read_range(path, sent, Knob::FilePiece.or(FILE_PIECE_BYTES)).await?;
+            let piece = self.node.store().disk().read_range(path, sent, Knob::FilePiece.or(FILE_PIECE_BYTES)).await?;
             if piece.is_empty() {
                 return Err(LinkError::Refused(format!("{path} was cut while it was sent")));
             }
@@ -142,21 +142,21 @@ impl<'a> ReplicaLink<'a> {
     async fn share_snapshot(&mut self) -> Result<SnapshotShare, LinkError> {
         let (node, since_ns) = (self.node, time::monotonic_ns());
         let is_urgent = self.profile.snapshot_only || self.profile.member.is_some();
-        if is_urgent || node.configuration.current().config.replication.sync_delay_seconds == 0 {
+        if is_urgent || node.configuration().current().config.replication.sync_delay_seconds == 0 {
             let share = {
                 let mut held = self.hold_when(may_cut).await?;
                 check_readable(&mut held, self.profile.field_expiry()).map(|()| self.cut_for_links(held, Vec::new()))
             };
             return self.unless_refused(share).await;
         }
-        let (queue, support) = (&node.store.snapshots.sync_queue, self.profile.field_expiry());
+        let (queue, support) = (&node.store().snapshots().sync_queue, self.profile.field_expiry());
         let mut place = queue.join(support);
-        node.store.news.announce(Topic::State);
+        node.store().news().announce(Topic::State);
         let share = loop {
             if let Some(share) = self.keep_alive(unless(await_more_replicas(node, since_ns), &mut place)).await? {
                 return self.accept_share(share.map_err(|_| SnapshotError::Cancelled)?);
             }
-            let mut held = node.store.shards.suspend().await;
+            let mut held = node.store().shards().suspend().await;
             match place.try_recv() {
                 Ok(share) => return self.accept_share(share),
                 Err(TryRecvError::Closed) => return Err(SnapshotError::Cancelled.into()),
@@ -183,8 +183,8 @@ impl<'a> ReplicaLink<'a> {
         let head = share.snapshot.head;
         let found = self
             .node
-            .store
-            .log
+            .store()
+            .log()
             .read_from(&head.lineage.id, head.offset, false, Sources::Memory)
             .ok_or(SnapshotError::Cancelled)?;
         if found.head.lineage.id != head.lineage.id {
@@ -215,8 +215,8 @@ impl<'a> ReplicaLink<'a> {
     pub(super) async fn hold_when(&mut self, is_ready: fn(&Node) -> bool) -> Result<AllShards<'a>, LinkError> {
         let node = self.node;
         loop {
-            self.keep_alive(node.store.news.until(Topic::State, || is_ready(node))).await?;
-            let held = node.store.shards.suspend().await;
+            self.keep_alive(node.store().news().until(Topic::State, || is_ready(node))).await?;
+            let held = node.store().shards().suspend().await;
             if is_ready(node) {
                 return Ok(held);
             }
@@ -227,7 +227,7 @@ impl<'a> ReplicaLink<'a> {
     fn cut(&mut self, mut held: AllShards<'a>, target: SnapshotTarget) -> Result<Arc<SyncSnapshot>, LinkError> {
         let node = self.node;
         // At offset 0, a failover could not tell a replica that has the data from one that lacks it.
-        let is_empty = !node.store.has_any_data(held.survey().keys);
+        let is_empty = !node.store().has_any_data(held.survey().keys);
         let is_shared = matches!(&target, SnapshotTarget::Links(links) if links.len() > 1);
         let head = self.subscribe(is_empty && !is_shared && self.profile.starts_at_zero());
         let dialect = match self.profile.field_expiry() {
@@ -236,30 +236,30 @@ impl<'a> ReplicaLink<'a> {
             FieldExpirySupport::Valkey => RdbDialect::Valkey,
         };
         let transfer = SyncTransfer { slots: None, target, head, dialect };
-        let (plan, ended) = node.store.begin_transfer(&mut held, transfer).ok_or(SnapshotError::Cancelled)?;
+        let (plan, ended) = node.store().begin_transfer(&mut held, transfer).ok_or(SnapshotError::Cancelled)?;
         tracing::info!("A snapshot for a replica starts at offset {}", head.offset);
         Ok(SyncSnapshot::new(head, plan, ended))
     }
 
     /// All shards are held. A reader that wants only the snapshot starts no backlog.
     fn subscribe(&mut self, allows_zero: bool) -> StreamHead {
-        let store = &self.node.store;
+        let store = self.node.store();
         if self.profile.snapshot_only {
-            return store.log.head();
+            return store.log().head();
         }
-        store.files.index_end(&store.log);
-        let head = self.reader.insert(store.log.read_after_snapshot(allows_zero)).head;
+        store.files().index_end(store.log());
+        let head = self.reader.insert(store.log().read_after_snapshot(allows_zero)).head;
         RoleState::of(self.node).mailbox().send_once(RoleMessage::BacklogStarted);
         sim_hooks::report_fact(|| HistoryOffered {
             id: head.lineage.id.to_string(),
-            is_by_primary: !store.replication.is_replica(),
+            is_by_primary: !store.replication().is_replica(),
         });
         head
     }
 
     async fn announce(&mut self, head: &StreamHead) -> Result<(), LinkError> {
         let node = self.node;
-        self.keep_alive(node.store.log.until_kept(self.client.core(), self.promise(), head.file_position)).await?;
+        self.keep_alive(node.store().log().until_kept(self.client.core(), self.promise(), head.file_position)).await?;
         if self.request == SyncRequest::Legacy {
             return Ok(());
         }
@@ -274,7 +274,7 @@ impl<'a> ReplicaLink<'a> {
             match self.wait(time::timeout(Duration::from_secs(1), future.as_mut())).await? {
                 Ok(result) => return Ok(result),
                 // DEBUG SLEEP stands for a server that hangs on every thread.
-                Err(_) if time::monotonic_ns() < self.node.debug.sleeps_until_ns.load(Relaxed) => {}
+                Err(_) if time::monotonic_ns() < self.node.debug().sleeps_until_ns.load(Relaxed) => {}
                 Err(_) => self.write(b"\n").await?,
             }
         }
@@ -284,25 +284,25 @@ impl<'a> ReplicaLink<'a> {
 /// Whether the data has a place in a stream. Until a full sync or a promotion, a replica's data has none if
 /// `repl-diskless-load` has dropped it, or if the server never had a backlog. A snapshot would give a history that no primary had.
 fn has_data(node: &Node) -> bool {
-    let replication = &node.store.replication;
-    let is_flushed = node.store.is_flushed();
+    let replication = node.store().replication();
+    let is_flushed = node.store().is_flushed();
     planted!(EmptySnapshot, let is_flushed = false);
-    !is_flushed && (!replication.is_replica() || node.store.log.has_backlog())
+    !is_flushed && (!replication.is_replica() || node.store().log().has_backlog())
 }
 
 pub(super) fn may_cut(node: &Node) -> bool {
-    has_data(node) && node.store.may_transfer()
+    has_data(node) && node.store().may_transfer()
 }
 
 /// Waits for `repl-diskless-sync-delay`, or until enough replicas wait.
 async fn await_more_replicas(node: &Node, since_ns: u64) {
     loop {
-        let changed = node.store.news.next(Topic::State);
-        let config = &node.configuration.current().config.replication;
+        let changed = node.store().news().next(Topic::State);
+        let config = &node.configuration().current().config.replication;
         let waited = Duration::from_nanos(time::monotonic_ns() - since_ns);
         let left = Duration::from_secs(config.sync_delay_seconds).saturating_sub(waited);
-        if left.is_zero() || (1..=node.store.snapshots.sync_queue.count()).contains(&config.sync_replicas_max) {
-            return node.store.news.until(Topic::State, || may_cut(node)).await;
+        if left.is_zero() || (1..=node.store().snapshots().sync_queue.count()).contains(&config.sync_replicas_max) {
+            return node.store().news().until(Topic::State, || may_cut(node)).await;
         }
         let _ = time::timeout(left, changed).await;
     }

@@ -24,22 +24,22 @@ const ANNOUNCEMENT: Duration = Duration::from_secs(3);
 /// Returns when this replica has become the primary, or within `replica-switchover-timeout-ms`.
 pub async fn switch_over(node: &Arc<Node>) {
     let timeout =
-        Duration::from_millis(node.configuration.current().settings.number(ConfigKey::ReplicaSwitchoverTimeoutMs));
-    let upstream = node.store.replication.peers().upstream.clone();
+        Duration::from_millis(node.configuration().current().settings.number(ConfigKey::ReplicaSwitchoverTimeoutMs));
+    let upstream = node.store().replication().peers().upstream.clone();
     let Some(upstream) = upstream.filter(|upstream| upstream.stage == UpstreamStage::Connected && !timeout.is_zero())
     else {
         return;
     };
     let primary = upstream.address;
     let outcome = within(timeout, request_failover(node, &primary, timeout)).await;
-    if node.store.replication.is_replica() {
+    if node.store().replication().is_replica() {
         let cause =
             outcome.map_or_else(|error| error.to_string(), |()| "it aborted the FAILOVER; see its log".to_owned());
         tracing::warn!("No switchover with the primary {primary}: {cause}. Writes that it still accepts will be lost");
         return;
     }
     tracing::info!("The primary {primary} has handed over its role for Sentinel's failover");
-    let (node, epoch) = (node.clone(), node.store.replication.epoch());
+    let (node, epoch) = (node.clone(), node.store().replication().epoch());
     core::spawn(async move {
         if let Err(error) = finish_demotion(&node, epoch, &primary).await {
             tracing::warn!(
@@ -57,7 +57,7 @@ async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, LinkErr
 /// Returns when the primary has finished or aborted the FAILOVER.
 async fn request_failover(node: &Node, primary: &HostPort, timeout: Duration) -> Result<(), LinkError> {
     let mut socket = within(timeout / GREETING_SHARE, connect_if_monitored(node, primary)).await?;
-    let live = node.configuration.current();
+    let live = node.configuration().current();
     let host = match (&live.config.replication.announced_address, socket.local_address()?) {
         (Some(announced), _) => String::from_utf8_lossy(announced).into_owned(),
         (None, local) => local.host(),
@@ -93,7 +93,7 @@ async fn finish_demotion(node: &Node, epoch: u64, former: &HostPort) -> Result<(
     }
     // A client that reconnected earlier would get the old address again.
     time::sleep(ANNOUNCEMENT).await;
-    if node.store.replication.epoch() == epoch {
+    if node.store().replication().epoch() == epoch {
         let mut socket = sign_in(node, former).await?;
         for kind in ["normal", "pubsub"] {
             ask(node, &mut socket, &["CLIENT", "KILL", "TYPE", kind], b":").await?;

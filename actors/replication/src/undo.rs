@@ -45,8 +45,8 @@ const MARGIN_BYTES: usize = 4096;
 
 /// Nothing leaves memory during a transaction, so a node with a storage engine takes a share of its `maxmemory` at most.
 fn bytes_max(node: &Node) -> usize {
-    let memory = node.configuration.current().config.max_memory_bytes as usize;
-    let share = if node.store.engine.is_some() && memory > 0 { memory / 8 } else { usize::MAX };
+    let memory = node.configuration().current().config.max_memory_bytes as usize;
+    let share = if node.store().engine().is_some() && memory > 0 { memory / 8 } else { usize::MAX };
     Knob::UndoBytes.or(BYTES_MAX).min(share)
 }
 
@@ -57,23 +57,23 @@ pub async fn dump_for_undo(
     names: KeyNames,
     wanted_bytes: usize,
 ) -> Result<Vec<u8>, &'static str> {
-    let store = &node.store;
-    if let Some(engine) = &store.engine {
-        let highest_database = store.shards.suspend().await.survey().highest_database;
+    let store = node.store();
+    if let Some(engine) = store.engine() {
+        let highest_database = store.shards().suspend().await.survey().highest_database;
         for home in (0..=highest_database.unwrap_or(0)).map(KeyHome::Number) {
             let keys =
-                names.iter().map(|name| WantedKey { home, key: store.layout.hasher.key(name), need: Need::Value });
+                names.iter().map(|name| WantedKey { home, key: store.layout().hasher.key(name), need: Need::Value });
             // This only shortens the hold. What is still cold then is read with the shards held.
             let _ = fetch_small(store, engine, &Vec::from_iter(keys), None).await;
         }
     }
-    let mut held = store.shards.suspend().await;
-    if !store.log.progress().leads(claim) {
+    let mut held = store.shards().suspend().await;
+    if !store.log().progress().leads(claim) {
         return Err("it is no longer the primary");
     }
     let mut dump = KeyDump::new(&names, wanted_bytes.min(bytes_max(&node)));
     held.send(ShardMessage::DumpKeys(&mut dump));
-    let line = format!("{} {}\r\n", store.log.head().offset, time::wall_ms());
+    let line = format!("{} {}\r\n", store.log().head().offset, time::wall_ms());
     drop(held);
     Ok([line.as_bytes(), &dump.commands?].concat())
 }
@@ -104,18 +104,18 @@ pub(super) struct TailUndo {
 }
 
 async fn read_tail(store: &Store, fork: Fork, bytes_max: usize) -> Result<Vec<u8>, UndoObstacle> {
-    let end = store.log.head().offset;
+    let end = store.log().head().offset;
     if end - fork.offset > bytes_max as u64 {
         return Err(UndoObstacle::TooLarge);
     }
     // With renamed commands, the stream's names are not those of the table.
-    if store.is_unloaded() || store.log.stream().verbatim_from.is_none() {
+    if store.is_unloaded() || store.log().stream().verbatim_from.is_none() {
         return Err(UndoObstacle::Incomplete);
     }
-    if let Some(tail) = store.log.tail_after(fork) {
+    if let Some(tail) = store.log().tail_after(fork) {
         return Ok(tail);
     }
-    let reader = store.log.read_from(&fork.shared_id, fork.offset, true, Sources::Files(store.log_files()));
+    let reader = store.log().read_from(&fork.shared_id, fork.offset, true, Sources::Files(store.log_files()));
     let mut reader = reader.ok_or(UndoObstacle::Incomplete)?;
     let mut tail = Vec::new();
     while reader.offset().is_ok_and(|offset| offset < end) {
@@ -143,9 +143,9 @@ impl TailUndo {
         if link.undo_attempts.count >= ATTEMPTS_MAX {
             return Ok(None);
         }
-        let store = &link.node.store;
+        let store = link.node.store();
         let bytes_max = bytes_max(link.node);
-        let highest_database = store.shards.suspend().await.survey().highest_database.unwrap_or(0);
+        let highest_database = store.shards().suspend().await.survey().highest_database.unwrap_or(0);
         let tail = read_tail(store, fork, bytes_max).await;
         let plan = match tail.and_then(|tail| UndoPlan::of_tail(&tail, highest_database)) {
             Ok(plan) => plan,
@@ -174,7 +174,7 @@ impl TailUndo {
             return Ok(give_up(link, UndoObstacle::TooLarge));
         }
         // Readers of the files would take the tail for the stream that ends at the same offset.
-        if offset == store.log.head().offset {
+        if offset == store.log().head().offset {
             return Ok(give_up(link, "both logs end at the same offset"));
         }
         Ok(Some(Self { fork, plan, fetched, offset, now_ms, restores }))
@@ -204,7 +204,7 @@ impl TailUndo {
         if self.plan.has_renamed() {
             // Renaming a series changes its partners, and the primary may no longer have that series.
             let mut own = KeyDump::new(self.plan.tainted(), bytes_max(node));
-            node.store.shards.suspend().await.send(ShardMessage::DumpKeys(&mut own));
+            node.store().shards().suspend().await.send(ShardMessage::DumpKeys(&mut own));
             if let Err(why) = own.commands {
                 return Ok(UndoAttempts::given_up(why));
             }
@@ -219,18 +219,18 @@ impl TailUndo {
         let rewind = Rewind { fork: self.fork, id, ancestry: link.ancestry.clone(), now_ms: self.now_ms };
         let undoing = Undoing { rewind, gap: &gap };
         let lookups = BatchLookups::of(node, commands);
-        let before = node.store.log.head();
+        let before = node.store().log().head();
         while applier.apply_or_undo(commands, &lookups, Some(&undoing)).await? == 0 {
-            let _ = time::timeout(TICK, node.store.until_ready_for_changes()).await;
-            check_epoch(&node.store, link.epoch)?;
+            let _ = time::timeout(TICK, node.store().until_ready_for_changes()).await;
+            check_epoch(node.store(), link.epoch)?;
         }
         tracing::warn!(
             "The group has not kept the last {} bytes of this node's log. It has undone them. Keys fetched: {keys}",
             before.offset - self.fork.offset
         );
-        retry_waits(&node.clients);
+        retry_waits(node.clients());
         sometimes!(TailUndone);
-        node.store.stats.group_log_cuts.add(1);
+        node.store().stats().group_log_cuts.add(1);
         sim_hooks::report_fact(|| GroupFact::Rewound {
             from: before.place(),
             fork: self.fork.offset,
@@ -267,14 +267,14 @@ pub(super) struct Undoing<'a> {
 impl Undoing<'_> {
     /// The transaction has run, and all shards are still held. Returns the bytes to commit.
     pub fn conclude(&self, node: &Node) -> &[u8] {
-        let store = &node.store;
+        let store = node.store();
         // Replies that wait have seen writes that the group has not kept.
-        let has_open_writes = store.log.head().file_position > store.log.kept(Promise::Quorum);
+        let has_open_writes = store.log().head().file_position > store.log().kept(Promise::Quorum);
         if has_open_writes {
             close_clients(&RoleHandles::of(node));
         }
-        store.log.tell(LogEvent::CopyReplaced);
-        store.log.tell_stream(StreamEvent::RewindPlanned(Box::new(self.rewind.clone())));
+        store.log().tell(LogEvent::CopyReplaced);
+        store.log().tell_stream(StreamEvent::RewindPlanned(Box::new(self.rewind.clone())));
         self.gap
     }
 }

@@ -20,7 +20,7 @@ pub(crate) struct Access {
 
 impl Access {
     pub fn of(client: &Client, args: &Args<'_>) -> Self {
-        let found = client.node.configuration.renames.lookup_recorded(args.at(0), args.get(1));
+        let found = client.node.configuration().renames.lookup_recorded(args.at(0), args.get(1));
         let command = found.command().expect("a handler runs only for a known command");
         let identity = &client.session.identity;
         Self { command, user: identity.user.clone().filter(|_| identity.is_restricted) }
@@ -71,7 +71,7 @@ impl Failure {
             Self::Error(error) => error,
             Self::OutOfMemory => CommandError::Owned(SearchError::OutOfMemory.to_string()),
             Self::Denied(index) => {
-                client.node.stats.acl_access_denied_key.add(1);
+                client.node.stats().acl_access_denied_key.add(1);
                 client.session.record_refusal("key", &index, client.session.user_name());
                 CommandError::Text(DENIED)
             }

@@ -121,7 +121,7 @@ pub(crate) fn persevere<Stake, R>(
             }
         };
         if needs_more {
-            let Some(grown) = pace.wait(quota.grown(node.store.indexes.pool.clone())) else {
+            let Some(grown) = pace.wait(quota.grown(node.store().indexes().pool.clone())) else {
                 return (Err(timed_out()), position);
             };
             quota = grown;
@@ -137,7 +137,7 @@ fn not_built(member: &Member) -> CommandError {
 
 /// Takes a version with a keeper. The clock is read while nothing can change.
 async fn keep_version(store: &Store, keeper: Arc<dyn Keeper>) -> (VersionOffer, i64) {
-    let mut all = store.shards.suspend().await;
+    let mut all = store.shards().suspend().await;
     let mut offer = None;
     all.send(ShardMessage::KeepVersion(&keeper, &mut offer));
     (offer.expect("the shards have answered"), time::wall_ms())
@@ -148,12 +148,12 @@ impl<'a> Attempt<'a> {
     fn begin(node: &'a Arc<Node>, pace: &'a Pace, keeper: Option<Arc<OldDocuments>>, bytes_max: usize) -> Option<Self> {
         let (offer, now_ms) = match keeper.clone() {
             Some(keeper) => {
-                let store = node.store.clone();
+                let store = node.store().clone();
                 pace.wait(async move { keep_version(&store, keeper).await })?
             }
             None => {
-                let (indexes, now_ms) = (&node.store.indexes, time::wall_ms());
-                (indexes.version(indexes.last_ticket(), &node.store.memory), now_ms)
+                let (indexes, now_ms) = (node.store().indexes(), time::wall_ms());
+                (indexes.version(indexes.last_ticket(), node.store().memory()), now_ms)
             }
         };
         let version = match offer {
@@ -187,7 +187,7 @@ impl<'a> Attempt<'a> {
         let result = read(self, &opened);
         // If the index was dropped meanwhile, this may be its last copy, and freeing that takes long.
         if !self.pace.is_abandoned() && opened.member.life.has_ended() {
-            self.node.store.reaper().free(opened);
+            self.node.store().reaper().free(opened);
         }
         result
     }
@@ -214,7 +214,7 @@ impl<'a> Attempt<'a> {
         self.load(&opened.member, &mut hits, request.allows_partial_answer(), budget)?;
         let mut part = hits.into_part(budget)?;
         if request.is_info() {
-            opened.describe_activity(&mut part, &self.node.store);
+            opened.describe_activity(&mut part, self.node.store());
         }
         Ok(part)
     }
@@ -256,16 +256,16 @@ async fn copy_hits(
     fields: WantedFields,
     mut copies: HitCopies,
 ) -> Result<HitCopies, Setback> {
-    let keys: Vec<Key<'_>> = names.iter().map(|name| node.store.layout.hasher.key(name)).collect();
-    read_keys(&node.store, &keys, &fields, DocumentReader::Query(&mut copies)).await.map_err(
+    let keys: Vec<Key<'_>> = names.iter().map(|name| node.store().layout().hasher.key(name)).collect();
+    read_keys(node.store(), &keys, &fields, DocumentReader::Query(&mut copies)).await.map_err(
         |failure| match failure {
             ReadFailure::Unreadable(_, error) => error.into(),
             ReadFailure::Outdated => Setback::Outdated,
             ReadFailure::Changed => Setback::Changed(copies.member.clone()),
         },
     )?;
-    if node.store.engine.is_some() {
-        make_room(&node, &node.configuration.current());
+    if node.store().engine().is_some() {
+        make_room(&node, &node.configuration().current());
     }
     Ok(copies)
 }
@@ -278,7 +278,7 @@ impl Opened {
     }
 
     fn activity(&self, store: &Store) -> Activity {
-        let (life, cursors) = (&self.member.life, store.indexes.cursors.lock());
+        let (life, cursors) = (&self.member.life, store.indexes().cursors.lock());
         let walked = life.walked_slots().min(SLOTS - 1) as f64 / SLOTS as f64;
         Activity {
             is_indexing: !self.state.is_built,

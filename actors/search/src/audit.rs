@@ -13,11 +13,11 @@ fn fresh_build(store: &Store, member: &Member, shards: &mut dyn Shards) -> Resul
     let definition = &member.definition;
     let (mut index, fields) =
         (Index::new(definition.clone(), &Settings::default()), WantedFields::of_indexes([&**definition].into_iter()));
-    for shard in 0..store.layout.shards {
+    for shard in 0..store.layout().shards {
         let (database, mut names) = (shards.shard(shard).database_mut(INDEXED_DATABASE), Vec::new());
         database.for_each_key(|listed| names.extend(definition.covers(listed.key).then(|| listed.key.to_vec())))?;
         for name in &names {
-            let document = read_document(database, &store.layout.hasher.key(name), &fields)?;
+            let document = read_document(database, &store.layout().hasher.key(name), &fields)?;
             let slot = HashSlot::of_key(name).index() as u16;
             document.content.iter().for_each(|content| index.put(name, slot, document.expires_at, content));
         }
@@ -28,8 +28,8 @@ fn fresh_build(store: &Store, member: &Member, shards: &mut dyn Shards) -> Resul
 /// Audits the indexes that are built. All shards are held.
 pub fn audit(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError> {
     catch_up_indexes(client, shards);
-    let store = &client.node.store;
-    let version = store.indexes.version_in_hold(&store.memory);
+    let store = client.node.store();
+    let version = store.indexes().version_in_hold(store.memory());
     for (member, state) in
         version.index_set.members.values().zip(version.states.values()).filter(|(_, state)| state.is_built)
     {

@@ -25,7 +25,7 @@ pub(crate) fn open(
     (request, answer): (Request, Answer),
     position: u64,
 ) -> Result<(), CommandError> {
-    let indexes = &query.node.store.indexes;
+    let indexes = query.node.store().indexes();
     let name = request.definition().expect("a request with cursors names an index").name();
     if indexes.cursors.lock().count_of(name) + request.cursors() > CURSORS_PER_INDEX {
         return Err(TOO_MANY);
@@ -43,14 +43,14 @@ pub(crate) fn open(
 
 /// Lists these cursors, or takes back the reply that begins at `start` if they do not fit.
 fn keep(client: &mut Client, cursors: Vec<(u64, OpenCursor)>, start: usize) -> Result<(), CommandError> {
-    let (store, bytes_max) = (&client.node.store, settings::in_force(client.live()).query_bytes_max);
+    let (store, bytes_max) = (client.node.store(), settings::in_force(client.live()).query_bytes_max);
     let bytes: usize = cursors.iter().map(|(_, cursor)| cursor.bytes()).sum();
-    if bytes > 0 && store.indexes.cursors.lock().bytes() + bytes > bytes_max {
+    if bytes > 0 && store.indexes().cursors.lock().bytes() + bytes > bytes_max {
         store.reaper().free(cursors);
         client.reply.truncate(start);
         return Err(TOO_LARGE);
     }
-    cursors.into_iter().for_each(|(id, cursor)| store.indexes.cursors.lock().insert(id, cursor));
+    cursors.into_iter().for_each(|(id, cursor)| store.indexes().cursors.lock().insert(id, cursor));
     Ok(())
 }
 
@@ -86,7 +86,7 @@ impl Lent {
 /// Takes the cursor that the request names, if it exists and its index does. Nobody else finds it meanwhile.
 fn take(client: &Client, args: &Args<'_>) -> Result<(u64, Option<OpenCursor>), CommandError> {
     let id = parse_i64(args.at(3)).ok_or(BAD_ID)?.cast_unsigned();
-    let indexes = &client.node.store.indexes;
+    let indexes = client.node.store().indexes();
     let Some(index) = indexes.cursors.lock().get(id).map(|cursor| cursor.index.clone()) else {
         return Ok((id, None));
     };
@@ -117,7 +117,7 @@ pub fn read_cursor(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
         let query_bytes_max = settings::in_force(client.live()).query_bytes_max;
         let settings = Settings { query_bytes_max, ..cursor.settings.clone() };
         let query = Query { cursor: Some(cursor.rows.clone()), ..Query::new(client, Some(access), words, settings) };
-        let lent = Lent { indexes: client.node.store.indexes.clone(), id, cursor: Some(cursor) };
+        let lent = Lent { indexes: client.node.store().indexes().clone(), id, cursor: Some(cursor) };
         let reply = move |client: &mut Client, _: &Query, found, position| lent.reply(client, found, position);
         return query::start(client, query, shards, Box::new(reply));
     }
@@ -125,9 +125,9 @@ pub fn read_cursor(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
         DeferredRead::hold_reply(client, cursor.position);
     }
     if cursor.rows.write_next(id, None, &mut client.reply) {
-        client.node.store.indexes.cursors.lock().insert(id, cursor);
+        client.node.store().indexes().cursors.lock().insert(id, cursor);
     } else {
-        client.node.store.reaper().free(cursor);
+        client.node.store().reaper().free(cursor);
     }
     Ok(())
 }
@@ -135,7 +135,7 @@ pub fn read_cursor(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
 /// `FT.CURSOR DEL index id`.
 pub fn delete_cursor(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let cursor = take(client, args)?.1.ok_or(CommandError::Text("Cursor does not exist"))?;
-    client.node.store.reaper().free(cursor);
+    client.node.store().reaper().free(cursor);
     client.reply.ok();
     Ok(())
 }

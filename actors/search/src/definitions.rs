@@ -50,7 +50,7 @@ fn change_here(
     shards: &mut dyn Shards,
 ) -> Result<(), Failure> {
     catch_up_indexes(client, shards);
-    let change = client.node.store.indexes.index_set().catalog.apply(&words.to_vec())?;
+    let change = client.node.store().indexes().index_set().catalog.apply(&words.to_vec())?;
     access.check_change(&change)?;
     if let Some(definition) = change.index.as_ref().filter(|_| change.deletes_documents) {
         delete_documents(client, definition.name(), None, shards)?;
@@ -69,19 +69,19 @@ pub(crate) fn delete_documents(
     slots: Option<&SlotSet>,
     shards: &mut dyn Shards,
 ) -> Result<(), Failure> {
-    let (store, events) = (client.node.store.clone(), client.live().storage.events);
-    let index_set = store.indexes.index_set();
+    let (store, events) = (client.node.store().clone(), client.live().storage.events);
+    let index_set = store.indexes().index_set();
     let Some(place) = index_set.resolve(name) else { return Ok(()) };
     let index = state_of(&store, &index_set.members[place], shards, &|state| state.served_fields.is_some())?.index;
-    let doomed = Doomed::of(&store.layout, &index, slots);
-    (0..store.layout.shards)
+    let doomed = Doomed::of(store.layout(), &index, slots);
+    (0..store.layout().shards)
         .try_for_each(|at| doomed.remove(store.reaper(), shards.shard(at), events, &mut client.effects))?;
     Ok(())
 }
 
 fn put_in_force(client: &mut Client, catalog: Catalog, record: &[&[u8]], shards: &mut dyn Shards) {
     catch_up_indexes(client, shards);
-    client.node.store.indexes.change_catalog(catalog, shards);
+    client.node.store().indexes().change_catalog(catalog, shards);
     client.effects.change();
     client.effects.record(INDEXED_DATABASE, record);
 }

@@ -23,14 +23,14 @@ pub(crate) async fn read_keys<'a>(
     fields: &'a WantedFields,
     reader: DocumentReader<'a>,
 ) -> Result<(), ReadFailure> {
-    let places = PlacesByShard::new(&store.layout, keys.iter().copied());
+    let places = PlacesByShard::new(store.layout(), keys.iter().copied());
     let mut read = DocumentRead { keys, fields, places, skips_cold_keys: true, reader, failure: None };
-    store.shards.ask(&read.places.shards(), ShardMessage::ReadDocuments(&mut read)).await;
+    store.shards().ask(&read.places.shards(), ShardMessage::ReadDocuments(&mut read)).await;
     let cold: Vec<_> = read.places.left().map(|place| keys[place]).collect();
-    if let Some(engine) = store.engine.as_ref().filter(|_| !cold.is_empty() && read.failure.is_none()) {
+    if let Some(engine) = store.engine().filter(|_| !cold.is_empty() && read.failure.is_none()) {
         let _pins = Box::pin(fetch(store, engine, cold, fields)).await;
         read.skips_cold_keys = false;
-        store.shards.ask(&read.places.shards(), ShardMessage::ReadDocuments(&mut read)).await;
+        store.shards().ask(&read.places.shards(), ShardMessage::ReadDocuments(&mut read)).await;
     }
     read.failure.map_or(Ok(()), Err)
 }
@@ -42,7 +42,7 @@ async fn fetch(store: &Store, engine: &StorageEngine, keys: Vec<Key<'_>>, fields
         WantedFields::Named(names) => (DataCommand::Hmget, &names[..]),
     };
     let words = OwnedWords::new([&b""[..], b""].into_iter().chain(names.iter().map(|name| &name[..])));
-    let terms = page_terms(&store.configuration.current().config, false);
+    let terms = page_terms(&store.configuration().current().config, false);
     let (mut wanted, mut loads) = (WantedValues::default(), Loads::new(engine));
     for key in keys {
         let request = PageRequest { command: Command::Data(command), args: words.args(), word: 1, terms };

@@ -32,7 +32,7 @@ pub(crate) fn state_of(
 
 /// The same, however far its build is.
 pub(crate) fn applied_state_of(store: &Store, member: &Member) -> Result<IndexState, Failure> {
-    let version = store.indexes.version_in_hold(&store.memory);
+    let version = store.indexes().version_in_hold(store.memory());
     let place = version.index_set.place_of(member).ok_or(NOT_BUILT)?;
     Ok(IndexState::clone(&version.states[place]))
 }

@@ -128,8 +128,8 @@ impl Query {
     /// Answers with all shards held.
     fn run_in_hold(&self, client: &mut Client, shards: &mut dyn Shards) -> Found {
         catch_up_indexes(client, shards);
-        let (store, pace) = (&self.node.store, Pace::unsliced(self.client.clone()));
-        let index_set = store.indexes.index_set();
+        let (store, pace) = (self.node.store(), Pace::unsliced(self.client.clone()));
+        let index_set = store.indexes().index_set();
         let request = self.begin(&index_set.catalog, &pace, self.settings.query_bytes_max)?;
         let request = request.in_portions(1, self.cursor.as_ref());
         let place = request.definition().filter(|_| request.reads_index()).and_then(|it| index_set.resolve(it.name()));
@@ -155,11 +155,11 @@ impl Query {
         shards: &mut dyn Shards,
         budget: &mut Budget<'_>,
     ) -> Result<Part, Failure> {
-        let (store, mut hits) = (&self.node.store, request.find(&opened.state.index, scope, None, budget)?);
+        let (store, mut hits) = (self.node.store(), request.find(&opened.state.index, scope, None, budget)?);
         while let Some((names, fields)) = next_batch(&hits, BATCH_KEYS) {
             let (mut contents, mut bytes) = (Vec::new(), 0);
-            for key in names.iter().map(|name| store.layout.hasher.key(name)) {
-                let content = read_hit(shards.shard(store.layout.shard_of(&key)), &key, &fields)?;
+            for key in names.iter().map(|name| store.layout().hasher.key(name)) {
+                let content = read_hit(shards.shard(store.layout().shard_of(&key)), &key, &fields)?;
                 bytes += content.as_ref().map_or(0, Content::bytes);
                 contents.push(content);
                 if bytes > BATCH_BYTES {
@@ -197,11 +197,11 @@ pub(crate) fn start(
         let found = query.run_in_hold(client, shards);
         // The reply waits as that of any hold. A cursor's rows may show all that the log has by the commit.
         let Some(next) = query.next_page(&found, began_ns) else {
-            return reply(client, &query, found, client.node.store.log.stream().end);
+            return reply(client, &query, found, client.node.store().log().stream().end);
         };
         query = next;
     }
-    let (epoch, reads_replica) = (client.node.store.replication.epoch(), cluster::claim::reads_replica(client));
+    let (epoch, reads_replica) = (client.node.store().replication().epoch(), cluster::claim::reads_replica(client));
     let (is_cluster, choice) = (client.live().config.cluster.is_some(), Choice::of(client));
     DeferredRead::start(client, async move {
         let mut position = 0;

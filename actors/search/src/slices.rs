@@ -146,7 +146,7 @@ pub(crate) async fn run<R: Send + 'static>(
     client: Arc<ClientShared>,
     query: impl FnOnce(&Pace) -> R + Send + 'static,
 ) -> R {
-    let (turns, signals) = (&node.store.indexes.turns[client.core()], Arc::<Signals>::default());
+    let (turns, signals) = (&node.store().indexes().turns[client.core()], Arc::<Signals>::default());
     let pace = Pace { signals: Some(signals.clone()), ..Pace::unsliced(client) };
     let mut turn = fiber::start(move || query(&pace));
     let (mut suspended, mut transient) = (Suspended { fiber: None, signals }, None);
@@ -158,7 +158,7 @@ pub(crate) async fn run<R: Send + 'static>(
         let mut right = None;
         if suspended.signals.has_used_slice.swap(false, Relaxed) {
             // What a long query holds is soon given back, and must evict no key.
-            transient.get_or_insert_with(|| node.store.memory.transient.add_copy());
+            transient.get_or_insert_with(|| node.store().memory().transient.add_copy());
             right = Some(turns.lock().await);
             core::rest_after(SLICE).await;
         }

@@ -23,7 +23,7 @@ const FRAME_TIME_MAX: Duration = Duration::from_secs(300);
 
 /// Serves one tool after the other, and never returns. `engine` is the name of the node's engine, if it has one.
 pub async fn serve_backups(folder: &Path, engine: Option<&str>, node: &Node) {
-    let Some((engine, tier)) = engine.zip(node.store.tier()) else { return std::future::pending().await };
+    let Some((engine, tier)) = engine.zip(node.store().tier()) else { return std::future::pending().await };
     loop {
         let tool = next_tool(folder, SOCKET_NAME).await;
         if let Err(error) = send_all(&tool, engine, tier.view()).await {

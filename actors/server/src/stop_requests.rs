@@ -46,7 +46,7 @@ impl StopRequests {
     pub async fn stop(&mut self, node: Arc<Node>, config: &Config) {
         loop {
             let signal = self.next().await;
-            if signal == Signal::Interrupt && node.store.shutdown.is_asked() {
+            if signal == Signal::Interrupt && node.store().shutdown().is_asked() {
                 return;
             }
             let name = if signal == Signal::Interrupt { "SIGINT" } else { "SIGTERM" };
@@ -56,7 +56,8 @@ impl StopRequests {
             tracing::warn!("Received {name} scheduling shutdown...");
             let mut interrupt = pin!(async { while self.next().await != Signal::Interrupt {} });
             let stops = async {
-                node.store.shutdown.is_asked() || node.store.stop_on_signal(signal, node.is_primary_with_slots()).await
+                node.store().shutdown().is_asked()
+                    || node.store().stop_on_signal(signal, node.is_primary_with_slots()).await
             };
             match unless(interrupt.as_mut(), stops).await {
                 None => return,

@@ -20,7 +20,7 @@ pub fn start(running: &Running, config: &Config) {
     let (interval, config) = (timeout / CHECKS_PER_TIMEOUT, config.clone());
     let heartbeats = running.watch_cores(interval);
     let generation = GENERATION.fetch_add(1, Relaxed) + 1;
-    core::spawn(running.node.store.supervisor.task(simurgh_system::services::WATCHDOG, async move {
+    core::spawn(running.node.store().supervisor().task(simurgh_system::services::WATCHDOG, async move {
         let (mut reported_ns, mut missed) = (None, 0_u32);
         while GENERATION.load(Relaxed) == generation {
             // A process without cores is the standby of an upgrade, and its rollback may take long.

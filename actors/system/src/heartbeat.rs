@@ -13,7 +13,7 @@ use std::time::Duration;
 pub(crate) fn start(node: &Node, core: &Core, interval: Duration) -> Weak<AtomicU64> {
     let beat_ns = Arc::new(AtomicU64::new(time::monotonic_ns()));
     let watched = Arc::downgrade(&beat_ns);
-    core.spawn(node.store.supervisor.restarting(services::HEARTBEAT, beat_ns, move |beat_ns| async move {
+    core.spawn(node.store().supervisor().restarting(services::HEARTBEAT, beat_ns, move |beat_ns| async move {
         loop {
             time::sleep(interval).await;
             beat_ns.store(time::monotonic_ns(), Relaxed);

@@ -46,13 +46,15 @@ pub struct Contents {
 impl Contents {
     /// Reads a node's status and data. None while one of its shards is held, or while it loads.
     pub fn read(node: &Node) -> Option<(NodeStatus, Self)> {
-        let all = node.store.shards.all();
+        let all = node.store().shards().all();
         let mut held = crate::busy::try_hold(node, all)?;
         let status = Some(node.status()).filter(|status| !status.is_loading)?;
-        let definitions = node.store.indexes.index_set().catalog.commands();
+        let definitions = node.store().indexes().index_set().catalog.commands();
         let catalog = definitions.iter().map(|words| words.join(&b' ').escape_ascii().to_string()).collect();
         let mut contents = Self { catalog, ..Self::default() };
-        contents.catalog.extend(node.store.scripting.libraries().all().map(|it| it.source.escape_ascii().to_string()));
+        contents
+            .catalog
+            .extend(node.store().scripting().libraries().all().map(|it| it.source.escape_ascii().to_string()));
         for shard in all.iter() {
             for (number, database) in held.get(shard).used_databases() {
                 if database.has_engine() {

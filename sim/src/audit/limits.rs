@@ -75,21 +75,21 @@ impl LimitAudit {
     /// Looks at every limit once. Returns the first one that the node does not keep.
     pub fn judge(&mut self, node: &Node, now_ns: u64) -> Verdict {
         let mut earlier = std::mem::take(&mut self.by_row);
-        earlier.retain(|_, _| self.generation.0 == node.process.run_id);
-        let figures = node.store.memory.figures();
+        earlier.retain(|_, _| self.generation.0 == node.process().run_id);
+        let figures = node.store().memory().figures();
         if figures.evicted_keys > 0 {
             tally::reach("keys were evicted");
         }
         require(figures.unused_bytes_max == 0, || format!("it is out of memory with room left: {figures:?}"))?;
-        if node.store.shutdown.is_asked() || node.debug.cron_paused.load(Relaxed) {
+        if node.store().shutdown().is_asked() || node.debug().cron_paused.load(Relaxed) {
             return Ok(());
         }
         note_closed_clients(node);
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let rounds = rounds(node);
         // A limit may have been raised and lowered again between two looks.
-        let is_unchanged = self.generation.1 == node.configuration.generation();
-        self.generation = (node.process.run_id.clone(), node.configuration.generation());
+        let is_unchanged = self.generation.1 == node.configuration().generation();
+        self.generation = (node.process().run_id.clone(), node.configuration().generation());
         for (row, (key, grace_ms, read)) in ROWS.iter().enumerate() {
             let Some(usage) = read(node, &live.config) else { continue };
             let Usage { used, limit, slack, case, chances } = usage;
@@ -128,32 +128,32 @@ fn note_reached(key: ConfigKey, is_reached: bool) {
 
 /// A client at one of these limits is gone before the next look.
 fn note_closed_clients(node: &Node) {
-    note_reached(ConfigKey::MaxMemoryClients, node.stats.evicted_clients.get() > 0);
-    note_reached(ConfigKey::ClientOutputBufferLimit, node.stats.client_output_buffer_limit_disconnections.get() > 0);
+    note_reached(ConfigKey::MaxMemoryClients, node.stats().evicted_clients.get() > 0);
+    note_reached(ConfigKey::ClientOutputBufferLimit, node.stats().client_output_buffer_limit_disconnections.get() > 0);
 }
 
 /// The rounds that the timer has begun. They show that the process is not frozen.
 fn rounds(node: &Node) -> u64 {
-    node.stats.cron_rounds.load(Relaxed)
+    node.stats().cron_rounds.load(Relaxed)
 }
 
 /// The latest reading of the node's own wall clock. After a step back it stands still, so no chance is counted.
 fn clock_ms(node: &Node) -> Option<i64> {
-    node.clients.all().iter().map(|client| client.last_interaction_ms.load(Relaxed)).max()
+    node.clients().all().iter().map(|client| client.last_interaction_ms.load(Relaxed)).max()
 }
 
 /// The link to the primary needs no seat. A member may take a spare one, on which no command runs before its login.
 fn connections(node: &Node, config: &Config) -> Option<Usage> {
-    let mut clients = node.clients.all();
+    let mut clients = node.clients().all();
     clients.retain(|client| !client.is_primary.load(Relaxed) && client.member.get().is_none());
-    clients.retain(|client| !node.store.log.status().is_in_group || client.commands.load(Relaxed) > 0);
+    clients.retain(|client| !node.store().log().status().is_in_group || client.commands.load(Relaxed) > 0);
     let chances = clients.last()?.id;
     Some(Usage { used: clients.len() as u64, limit: config.max_clients.into(), chances, ..Usage::default() })
 }
 
 fn idleness(node: &Node, config: &Config) -> Option<Usage> {
     let limit = Some(u64::from(config.timeout_seconds) * 1000).filter(|limit| *limit > 0)?;
-    let mut clients = node.clients.all();
+    let mut clients = node.clients().all();
     clients.retain(|client| !client.is_link() && !client.is_migration.load(Relaxed));
     clients.retain(|client| !client.is_monitor.load(Relaxed) && !client.subscriptions.any());
     clients.retain(|client| !client.waits() && !client.awaits_server.load(Relaxed));
@@ -167,7 +167,8 @@ fn memory_of_clients(node: &Node, config: &Config) -> Option<Usage> {
         BytesOrPercent::Bytes(bytes) => bytes,
         BytesOrPercent::Percent(percent) => config.max_memory_bytes.saturating_mul(u64::from(percent)) / 100,
     };
-    let evictable = node.clients.all().into_iter().filter(|client| !client.no_evict.load(Relaxed) && !client.is_link());
+    let evictable =
+        node.clients().all().into_iter().filter(|client| !client.no_evict.load(Relaxed) && !client.is_link());
     let used = evictable.map(|client| client.counted_memory.load(Relaxed)).sum();
     (limit > 0).then_some(Usage { used, limit, chances: rounds(node), ..Usage::default() })
 }
@@ -177,7 +178,7 @@ fn output_of_clients(node: &Node, config: &Config) -> Option<Usage> {
     let now_ms = clock_ms(node)?;
     let limits = config.client_output_buffer_limits;
     let is_unlimited = limits.normal.hard_bytes == 0 && limits.normal.soft_bytes == 0;
-    node.clients.all().iter().filter(|client| !client.is_link()).find_map(|client| {
+    node.clients().all().iter().filter(|client| !client.is_link()).find_map(|client| {
         let is_listener = client.subscriptions.any() || (client.is_monitor.load(Relaxed) && is_unlimited);
         let class = if is_listener { limits.pubsub } else { limits.normal };
         let since_ms = client.over_soft_since_ms.load(Relaxed);
@@ -191,76 +192,77 @@ fn output_of_clients(node: &Node, config: &Config) -> Option<Usage> {
 /// A replica is not cut within the backlog, because that would free nothing.
 fn output_of_replicas(node: &Node, config: &Config) -> Option<Usage> {
     let limit = Some(config.client_output_buffer_limits.replica.hard_bytes).filter(|limit| *limit > 0)?;
-    let beyond_backlog = Some(node.store.log.memory().for_replicas as u64).filter(|bytes| *bytes > 0)?;
-    let chances = *node.store.log.stream().backlog_offsets?.end();
+    let beyond_backlog = Some(node.store().log().memory().for_replicas as u64).filter(|bytes| *bytes > 0)?;
+    let chances = *node.store().log().stream().backlog_offsets?.end();
     Some(Usage { used: config.replication.backlog_bytes + beyond_backlog, limit, chances, ..Usage::default() })
 }
 
 /// Bytes that a slow replica lacks do not count, and only whole blocks are freed.
 fn backlog(node: &Node, config: &Config) -> Option<Usage> {
-    let (start, end) = node.store.log.stream().backlog_offsets?.into_inner();
-    let used = (end - start).saturating_sub(node.store.log.memory().for_replicas as u64);
+    let (start, end) = node.store().log().stream().backlog_offsets?.into_inner();
+    let used = (end - start).saturating_sub(node.store().log().memory().for_replicas as u64);
     let slack = Knob::BacklogBlock.or(16_u64 << 10);
     Some(Usage { used, limit: config.replication.backlog_bytes, slack, chances: end, case: 0 })
 }
 
 /// The oldest file must go. The timer goes on while a stalled disk delays that, so a long stall ends this rule.
 fn kept_log(node: &Node, _: &Config) -> Option<Usage> {
-    let limit: u64 = node.configuration.current().settings.number(ConfigKey::ReplLogSize);
-    let used = Some(node.store.files.kept.bytes()).filter(|used| *used > limit)?;
-    let case = node.store.files.kept.paths(&AofLocation::of(&node.store)).first()?.0;
+    let limit: u64 = node.configuration().current().settings.number(ConfigKey::ReplLogSize);
+    let used = Some(node.store().files().kept.bytes()).filter(|used| *used > limit)?;
+    let case = node.store().files().kept.paths(&AofLocation::of(node.store())).first()?.0;
     let has_stalled = tally::tally().reached.contains_key("the disk stalled for over a second");
     Some(Usage { used, limit, slack: 0, chances: if has_stalled { 0 } else { rounds(node) }, case })
 }
 
 /// With an engine, `maxmemory` bounds only a cache, whose changed keys must stay until a checkpoint.
 fn memory(node: &Node, config: &Config) -> Option<u64> {
-    let applies = config.max_memory_bytes > 0 && node.store.engine.is_none() && !node.store.loading.is_loading();
-    applies.then(|| node.store.memory.used().saturating_sub(node.store.memory.index_bytes()) as u64)
+    let applies =
+        config.max_memory_bytes > 0 && node.store().engine().is_none() && !node.store().loading().is_loading();
+    applies.then(|| node.store().memory().used().saturating_sub(node.store().memory().index_bytes()) as u64)
 }
 
 /// Memory that stays full without any eviction. A cluster is left out: keys of an arriving slot cannot be evicted.
 fn evictable_memory(node: &Node, config: &Config) -> Option<Usage> {
-    let store = &node.store;
+    let store = node.store();
     let limit = config.max_memory_bytes;
     let used = memory(node, config).filter(|used| *used > limit)?;
     let evicts = config.max_memory_policy != MaxMemoryPolicy::NoEviction && !config.import_mode;
-    let is_off = config.cluster.is_some() || is_eviction_off(&store.shards.context, &node.configuration.current());
+    let is_off = config.cluster.is_some() || is_eviction_off(&store.shards().context, &node.configuration().current());
     let least = least_stock(config.max_memory_policy);
-    let has_victim = (0..store.layout.shards).any(|shard| store.memory.has_stock(shard, least));
+    let has_victim = (0..store.layout().shards).any(|shard| store.memory().has_stock(shard, least));
     (evicts && !is_off && has_victim).then(|| {
-        let chances = if busy::try_hold(node, store.shards.all()).is_some() { rounds(node) } else { 0 };
-        Usage { used, limit, slack: 0, chances, case: store.memory.figures().evicted_keys }
+        let chances = if busy::try_hold(node, store.shards().all()).is_some() { rounds(node) } else { 0 };
+        Usage { used, limit, slack: 0, chances, case: store.memory().figures().evicted_keys }
     })
 }
 
 /// Data that grows step by step without any eviction. A step is more than what commands like EXPIRE may still add.
 /// Replicas and the targets of migrations store what another node has accepted.
 fn growth(node: &Node, used: u64, limit: u64, step: u64) -> Option<Usage> {
-    let imports = node.clients.all().iter().any(|client| client.is_migration.load(Relaxed));
-    let decides = !node.store.replication.is_replica() && !imports && !node.store.loading.is_loading();
-    let case = node.store.memory.figures().evicted_keys;
+    let imports = node.clients().all().iter().any(|client| client.is_migration.load(Relaxed));
+    let decides = !node.store().replication().is_replica() && !imports && !node.store().loading().is_loading();
+    let case = node.store().memory().figures().evicted_keys;
     decides.then_some(Usage { used, limit, slack: 0, chances: used / step, case })
 }
 
 /// The manual allows a quarter more. Only refusals are judged: a look cannot tell whether cold keys were evicted.
 fn engine_data(node: &Node, config: &Config) -> Option<Usage> {
     let limit = Some(config.engine_max_bytes).filter(|limit| *limit > 0)?;
-    let usage = growth(node, node.store.engine.as_ref()?.data_bytes(), limit, 4 << 10)?;
+    let usage = growth(node, node.store().engine()?.data_bytes(), limit, 4 << 10)?;
     let refuses = config.max_memory_policy == MaxMemoryPolicy::NoEviction;
     Some(Usage { slack: limit / 4, chances: if refuses { usage.chances } else { 0 }, ..usage })
 }
 
 fn tracked_keys(node: &Node, config: &Config) -> Option<Usage> {
     let limit = config.tracking_table_keys_max;
-    let counts = node.observers.tracking.counts();
+    let counts = node.observers().tracking.counts();
     let usage = Usage { used: counts.keys as u64, limit, chances: rounds(node), ..Usage::default() };
     (limit > 0 && counts.clients > 0).then_some(usage)
 }
 
 /// As in Redis, only a new entry shortens a log.
 fn log(node: &Node, kind: CommandLogKind, limit: u64) -> Option<Usage> {
-    let log = node.stats.command_logs.lock(kind);
+    let log = node.stats().command_logs.lock(kind);
     Some(Usage { used: log.entries.len() as u64, limit, chances: log.next_id as u64, ..Usage::default() })
 }
 

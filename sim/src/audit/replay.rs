@@ -53,9 +53,10 @@ pub async fn judge_files(world: &SimWorld, node: &SimNode) -> Option<()> {
     for _ in 0..TRIES {
         time::sleep(Duration::from_millis(1)).await;
         let server = node.server().filter(|server| server.status().has_aof && !has_passing_index(server))?;
-        let log = &server.store.log;
+        let log = server.store().log();
         // A member that has given up its copy keeps a part of the failed batch, until it has loaded its files again.
-        let has_copy = !server.store.log.status().is_in_group || server.store.log.status().copy != CopyState::Unknown;
+        let has_copy =
+            !server.store().log().status().is_in_group || server.store().log().status().copy != CopyState::Unknown;
         let is_written = has_copy
             && log.kept(Promise::InForce) == log.stream().end
             && log.stream().queued_bytes == 0
@@ -63,7 +64,7 @@ pub async fn judge_files(world: &SimWorld, node: &SimNode) -> Option<()> {
         let Some((_, contents)) = is_written.then(|| Contents::read(&server)).flatten() else { continue };
         let is_synced = log.kept(Promise::Synced) == log.stream().end && !node.platter.has_lied();
         let disk = if is_synced { node.platter.after_power_loss(time::monotonic_ns()) } else { node.platter.clone() };
-        let (files, settings) = (files_of(&disk), server.configuration.current().settings.clone());
+        let (files, settings) = (files_of(&disk), server.configuration().current().settings.clone());
         drop(server);
         world.note_event(node, &format!("is compared with its files; after a power loss: {is_synced}"), None);
         let loaded = load(world, &files, &settings, true).await?;
@@ -77,7 +78,7 @@ pub async fn judge_files(world: &SimWorld, node: &SimNode) -> Option<()> {
 
 /// Whether an index is being built, or is about to be dropped with its keys.
 pub fn has_passing_index(server: &Node) -> bool {
-    let index_set = server.store.indexes.index_set();
+    let index_set = server.store().indexes().index_set();
     index_set.members.values().any(|it| !it.life.is_walked() || it.definition.temporary_seconds().is_some())
 }
 

@@ -21,9 +21,9 @@ const DELAY_MS: u64 = 100;
 /// The number of a migration that has cut its snapshot at this node, and has yet to raise its fence.
 fn sending(cluster: &SimCluster, source: usize) -> Option<u64> {
     let server = cluster.nodes.world.nodes[source].server()?;
-    let routes = server.slots.routes()?;
+    let routes = server.slots().routes()?;
     let mut numbers = routes.assignment.map.migrations.keys().rev();
-    let (number, progress) = numbers.find_map(|number| Some((*number, server.slots.export(*number)?)))?;
+    let (number, progress) = numbers.find_map(|number| Some((*number, server.slots().export(*number)?)))?;
     (progress.keys_total > 0 && matches!(progress.step, "snapshotting" | "replicating")).then_some(number)
 }
 

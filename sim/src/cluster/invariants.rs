@@ -125,7 +125,7 @@ impl SlotInvariants {
             contents.retain(|key| migration.slots.contains(HashSlot::of_key(key)) && !key.starts_with(b"visitor:"));
             // A primary that has started again may be a replica now, and may have lost what was not committed.
             let is_same_run = self.cluster.nodes.state().nodes[node.index].view.as_ref()?.primary()?.id == id;
-            (is_same_run && !server.store.replication.is_replica()).then(|| (contents, node.clock().ms))
+            (is_same_run && !server.store().replication().is_replica()).then(|| (contents, node.clock().ms))
         };
         let (Some((sent, source_ms)), Some((held, target_ms))) =
             (read(migration.primaries.0), read(migration.primaries.1))

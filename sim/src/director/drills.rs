@@ -176,7 +176,7 @@ async fn rewrite_files(world: &SimWorld, mut random: SeededRandom) -> Verdict {
     let (files, server) = (audit::files_of(&node.platter), node.server().ok_or("a node is down")?);
     let leftover = files.iter().find(|(path, _)| path.contains("temp-") && !path.contains(".aside-"));
     require(leftover.is_none(), || format!("{:?} stays", leftover.map(|(path, _)| path)))?;
-    let (settings, is_passing) = (server.configuration.current().settings.clone(), audit::has_passing_index(&server));
+    let (settings, is_passing) = (server.configuration().current().settings.clone(), audit::has_passing_index(&server));
     drop(server);
     let both = audit::read_patiently(node).await.zip(audit::load(world, &files, &settings, false).await);
     let (held, loaded) = both.ok_or("a node or its snapshot cannot be read")?;

@@ -45,12 +45,12 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
     }
     let patience_end_ns = time::monotonic_ns() + FIRST_SYNC_PATIENCE_NS;
     let mut has_served = false;
-    while !node.store.shutdown.is_asked() && world.findings().is_empty() {
+    while !node.store().shutdown().is_asked() && world.findings().is_empty() {
         {
             let is_calm =
                 if is_swarm { world.is_healed() } else { world.are_steps_over() || world.are_engines_spared() };
             let is_calm = is_calm || (has_bursts && random.chance(2));
-            has_served |= node.store.old_data().get() == OldData::Served;
+            has_served |= node.store().old_data().get() == OldData::Served;
             let is_calm = is_calm || (!has_served && time::monotonic_ns() > patience_end_ns);
             Feature::FailingEngine.note_if(!is_calm && batches_one_in > 0);
             let mut faults = faults.lock().unwrap_or_else(PoisonError::into_inner);
@@ -66,7 +66,7 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
         // A checkpoint begins a new increment. A write may wait for those syncs, which `group::cost` would count as its own.
         let are_syncs_counted = world.nodes.iter().any(|node| node.platter.has_sync_time());
         if random.chance(2) && !are_syncs_counted {
-            node.store.want_checkpoint();
+            node.store().want_checkpoint();
         }
         if let Err(what) = drop_and_judge(&node, random.chance(2) && !world.options.has_series_mistake()) {
             world.find(Finding::Broken, what);
@@ -75,7 +75,7 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
 }
 
 fn drop_and_judge(node: &Node, judges: bool) -> Result<(), String> {
-    let all = node.store.shards.all();
+    let all = node.store().shards().all();
     // The hold outlives the judge, because its end runs the requests that wait for it.
     let Some(mut held) = crate::busy::try_hold(node, all) else { return Ok(()) };
     without_faults(|| {
@@ -95,7 +95,7 @@ fn drop_and_judge(node: &Node, judges: bool) -> Result<(), String> {
                 return Err(format!("E8: dropping keys has changed {before:?} to {after:?}"));
             }
         }
-        if let Some(tier) = node.store.tier().filter(|_| judges) {
+        if let Some(tier) = node.store().tier().filter(|_| judges) {
             // A space that is being loaded has the pages of a large value before its head.
             let mut is_served = |id: &u64| all.iter().any(|index| held.get(index).database_with(*id).is_some());
             for id in tier.used_space_ids().iter().filter(|id| is_served(id)) {

@@ -76,7 +76,7 @@ pub async fn follow(group: &Arc<SimGroup>) -> bool {
 /// A quorum needs only a majority of the disks, so even the primary's may lag.
 async fn until_synced(group: &SimGroup) {
     for server in group.world.nodes.iter().filter_map(SimNode::server) {
-        let log = &server.store.log;
+        let log = server.store().log();
         let end = log.stream().end;
         log.want(0, Wish::MarkSynced(end));
         while log.kept(Promise::Synced) < end && !group.world.is_stopping() {

@@ -59,8 +59,8 @@ async fn judge_rest(group: &SimGroup) {
 /// `None` if there is nothing to judge: an engine drops keys only after a checkpoint.
 async fn judge_memory(group: &SimGroup, random: &mut SeededRandom) -> Option<()> {
     let primary = &group.world.nodes[group.owners_of(PROBE.as_bytes())?.0];
-    let server = primary.server().filter(|server| server.store.engine.is_none())?;
-    let data_bytes = || server.store.memory.figures().data_bytes;
+    let server = primary.server().filter(|server| server.store().engine().is_none())?;
+    let data_bytes = || server.store().memory().figures().data_bytes;
     let mut client = group.world.with_quorum(SimClient::of(primary.index).in_database(DATABASE));
     // The data is counted only while there is a limit.
     try_ask(&mut client, "CONFIG SET maxmemory 1gb", 1000).await?;

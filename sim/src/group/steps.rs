@@ -344,7 +344,7 @@ impl GroupSteps {
         let primary = self.primary();
         try_ask(&mut SimClient::of(primary), SLOW_FULL_SYNCS, 300).await;
         self.spoil_stream();
-        let is_unloaded = |node: &&SimNode| node.server().is_some_and(|server| server.store.is_unloaded());
+        let is_unloaded = |node: &&SimNode| node.server().is_some_and(|server| server.store().is_unloaded());
         for _ in 0..OUTAGE_MS_MAX / 2 {
             time::sleep(Duration::from_millis(1)).await;
             if let Some(first) = self.world.nodes.iter().find(is_unloaded) {

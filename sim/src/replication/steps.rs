@@ -336,7 +336,7 @@ impl ReplicationGroup {
         // The answer is on its way for longer than a look takes.
         wires::set_faults(Faults { latency_ns: 3_000_000..5_000_000, ..Faults::default() });
         self.order_failover(former, node).await;
-        while self.world.nodes[node].server().is_some_and(|server| server.store.replication.is_replica()) {
+        while self.world.nodes[node].server().is_some_and(|server| server.store().replication().is_replica()) {
             time::sleep(Duration::from_millis(1)).await;
         }
         wires::sever(address_of(former).ip(), address_of(node));

@@ -47,7 +47,7 @@ impl Elections {
     }
 
     fn note_promise(&mut self, witness: &SimNode, node: NodeId, epoch: u64) {
-        let place = witness.server().and_then(|server| server.store.log.head().place());
+        let place = witness.server().and_then(|server| server.store().log().head().place());
         for ((group, _), election) in self.held.iter_mut().filter(|((_, own), _)| *own == epoch) {
             let end = place.filter(|place| place.group == *group).map(|place| place.end);
             election.promises.push((node, end.unwrap_or_default()));

@@ -11,20 +11,20 @@ use super::Verdict;
 
 /// The waits last for as long as a FAILOVER can be aborted, and in a cluster until the election has ended.
 pub fn judge_demotion(node: &Node) -> Verdict {
-    if node.store.replication.peers().role().is_failing_over() || node.store.layout.hasher.is_for_cluster() {
+    if node.store().replication().peers().role().is_failing_over() || node.store().layout().hasher.is_for_cluster() {
         return Ok(());
     }
-    for client in node.clients.all().iter().filter(|client| !client.waits_to_read()) {
+    for client in node.clients().all().iter().filter(|client| !client.waits_to_read()) {
         if client.waiter().is_some_and(|waiter| waiter.state() == WaiterState::Waiting) {
             return Err(format!("R1: client {} still waits to write, although the node is demoted", client.id));
         }
     }
-    if node.store.log.status().is_in_group { judge_closing(node) } else { Ok(()) }
+    if node.store().log().status().is_in_group { judge_closing(node) } else { Ok(()) }
 }
 
 /// A reply that waits for a quorum must never be sent, because a later epoch may drop its write.
 fn judge_closing(node: &Node) -> Verdict {
-    for client in node.clients.all().iter() {
+    for client in node.clients().all().iter() {
         if ![&client.close_asap, &client.is_primary, &client.outlasts_role].iter().any(|flag| flag.load(Relaxed)) {
             return Err(format!("R2: client {} stays connected to a group's former primary", client.id));
         }

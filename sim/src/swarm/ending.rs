@@ -125,7 +125,7 @@ async fn libraries(fleet: &Fleet, node: usize) -> Option<BTreeSet<Vec<String>>> 
 
 async fn reload(fleet: &Fleet, node: usize) -> Option<()> {
     // Values that are encoded anew may be a little larger, and the policy would then evict keys.
-    if fleet.world.nodes[node].server().is_some_and(|it| it.configuration.current().config.engine_max_bytes > 0) {
+    if fleet.world.nodes[node].server().is_some_and(|it| it.configuration().current().config.engine_max_bytes > 0) {
         fleet.insist(node, "CONFIG SET engine-max-size 0").await?;
     }
     let before = read(fleet, node).await?;

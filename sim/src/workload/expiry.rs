@@ -153,7 +153,12 @@ impl Mortals {
 
     /// While its log is refused, a node cannot record a removal, and only hides an expired key. A clock that steps back shows it again.
     fn is_hiding(&self) -> bool {
-        self.worker.world.nodes.iter().filter_map(|node| node.server()).any(|server| server.store.log.status().refuses)
+        self.worker
+            .world
+            .nodes
+            .iter()
+            .filter_map(|node| node.server())
+            .any(|server| server.store().log().status().refuses)
     }
 
     fn broken(&self, sent_ns: u64, what: std::fmt::Arguments<'_>) {

@@ -14,8 +14,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub async fn strike(world: &SimWorld) -> Option<(Finding, String)> {
     let mut random = SeededRandom::of(world.options.seed, "last panic");
     let place = random.pick(&world.nodes);
-    let node = place.server().filter(|node| random.chance(3) && !node.store.shutdown.is_asked())?;
-    let supervisor = node.store.supervisor.clone();
+    let node = place.server().filter(|node| random.chance(3) && !node.store().shutdown().is_asked())?;
+    let supervisor = node.store().supervisor().clone();
     drop(node);
     let running: Vec<_> = supervisor.figures().filter(|figures| figures.running > 0).collect();
     let before = *(!running.is_empty()).then(|| random.pick(&running))?;

@@ -105,7 +105,7 @@ impl SimWorld {
         core::spawn(async move {
             // A simulated signal kills a process whose tasks have never waited for one.
             place.state().serving = Some(Arc::downgrade(&node));
-            while !node.store.stop_on_signal(signals.next().await, false).await {}
+            while !node.store().stop_on_signal(signals.next().await, false).await {}
         });
         if running.until_shutdown().await { Ok(()) } else { Err(io::Error::other(EXIT_CODE_1)) }
     }

@@ -35,7 +35,7 @@ pub fn sync_slots(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
 }
 
 fn flushes(client: &Client, shards: &mut dyn Shards) -> u64 {
-    (0..client.node.store.layout.shards).map(|index| shards.shard(index).hidden.flushes).sum()
+    (0..client.node.store().layout().shards).map(|index| shards.shard(index).hidden.flushes).sum()
 }
 
 fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -50,17 +50,18 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
         return Err(CommandError::Text("NOPERM the source of a migration needs the permission for PSYNC too"));
     }
     check_encryption(&client.session)?;
-    let routes = client.node.slots.routes().filter(|routes| routes.assignment.map.id.0 == cluster).ok_or(NOT_READY)?;
+    let routes =
+        client.node.slots().routes().filter(|routes| routes.assignment.map.id.0 == cluster).ok_or(NOT_READY)?;
     let migration = routes.running(number).filter(|it| it.to == routes.assignment.group).ok_or(NOT_READY)?;
     // Before its epoch is committed, a primary cannot tell that its group has no keys in these slots.
-    if client.node.store.log.progress().committed.is_none()
-        || client.node.store.awaits_base()
+    if client.node.store().log().progress().committed.is_none()
+        || client.node.store().awaits_base()
         || routes.has_leftovers_in(&migration.slots)
     {
         return Err(NOT_READY);
     }
     rarely!(ImportPutOff, return Err(NOT_READY));
-    let keys = keys_in(&client.node.store.layout, shards, &migration.slots);
+    let keys = keys_in(client.node.store().layout(), shards, &migration.slots);
     planted!(LeftoversKept, let keys = 0);
     if keys > 0 {
         return Err(HAS_KEYS);
@@ -85,12 +86,12 @@ fn mark(client: &mut Client, is_last: bool, shards: &mut dyn Shards) -> Result<(
         return Err(CommandError::Text("ERR FLUSHALL, FLUSHDB or a reload ran at the target"));
     }
     if is_last {
-        client.node.slots.expect(&import.slots);
+        client.node.slots().expect(&import.slots);
     }
     client.commit_so_far(shards);
-    let (head, start) = (client.node.store.log.head(), client.reply.len());
+    let (head, start) = (client.node.store().log().head(), client.reply.len());
     client.reply.simple(&format!("{MARK_REPLY}{}", head.offset));
-    if let Some(led) = client.node.store.log.progress().led {
+    if let Some(led) = client.node.store().log().progress().led {
         sim_hooks::report_fact(|| GroupFact::Marked {
             group: led.group,
             offset: head.offset,

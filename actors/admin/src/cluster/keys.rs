@@ -21,12 +21,12 @@ fn number(word: &[u8]) -> Result<i64, CommandError> {
 
 /// The part of the client's database that has the slot.
 fn database_of<'a>(client: &Client, slot: HashSlot, shards: &'a mut dyn Shards) -> &'a Database {
-    shards.shard(client.node.store.layout.shard_of_slot(slot_for(slot))).database(client.session.database)
+    shards.shard(client.node.store().layout().shard_of_slot(slot_for(slot))).database(client.session.database)
 }
 
 /// Whether the slot's keys only wait for their deletion after a migration. Valkey has deleted them by then.
 fn is_leftover(client: &Client, slot: HashSlot) -> bool {
-    client.node.slots.routes().is_some_and(|routes| routes.has_leftovers_in(&slot.into()))
+    client.node.slots().routes().is_some_and(|routes| routes.has_leftovers_in(&slot.into()))
 }
 
 /// CLUSTER COUNTKEYSINSLOT slot.
@@ -66,7 +66,7 @@ pub fn flush(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     if args.len() > 3 + usize::from(args.is(3, "ASYNC") || args.is(3, "SYNC")) {
         return Err(CommandError::Syntax);
     }
-    let routes = client.node.slots.routes();
+    let routes = client.node.slots().routes();
     if routes.is_some_and(|routes| routes.assignment.map.running_migrations().any(|(_, it)| it.slots.contains(slot))) {
         return Err(CommandError::Owned(format!("TRYAGAIN Slot {slot} is being migrated")));
     }

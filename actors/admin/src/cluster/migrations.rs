@@ -114,7 +114,7 @@ pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
     for (number, name, migration) in own {
         let progress = client
             .node
-            .slots
+            .slots()
             .export(number)
             .filter(|it| migration.state == MigrationState::Running && !it.step.is_empty());
         let ((state, message), [source, target], ranges) =
@@ -222,6 +222,6 @@ fn newest_name(view: &GroupView, slots: &SlotSet) -> Option<String> {
 
 fn name_reply(slots: SlotSet) -> OrderReply {
     OrderReply::Found(Box::new(move |client| {
-        client.node.group.view().and_then(|view| newest_name(&view, &slots)).unwrap_or_default()
+        client.node.group().view().and_then(|view| newest_name(&view, &slots)).unwrap_or_default()
     }))
 }

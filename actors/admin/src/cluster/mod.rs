@@ -38,7 +38,7 @@ const DISABLED: CommandError = CommandError::Text("ERR This instance has cluster
 
 /// The group of a node in cluster mode.
 fn view(client: &Client) -> Result<Arc<GroupView>, CommandError> {
-    client.live().config.cluster.as_ref().and_then(|_| client.node.group.view()).ok_or(DISABLED)
+    client.live().config.cluster.as_ref().and_then(|_| client.node.group().view()).ok_or(DISABLED)
 }
 
 fn map_of(view: &GroupView) -> Result<&ClusterMap, CommandError> {
@@ -64,7 +64,7 @@ fn change_map(client: &mut Client, changes: Vec<MapChange>) -> Result<(), Comman
     let after = before
         .changed_by(view.map_index + 1, view.own_id, &changes)
         .map_err(|why| CommandError::Owned(format!("ERR {why}")))?;
-    let is_in_force = client.node.slots.routes().is_some_and(|routes| *routes.assignment.map == after);
+    let is_in_force = client.node.slots().routes().is_some_and(|routes| *routes.assignment.map == after);
     if changes.is_empty() || (after == *before && (is_in_force || gathered.is_some())) {
         client.reply.ok();
         return Ok(());

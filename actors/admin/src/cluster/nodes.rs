@@ -17,8 +17,8 @@ const NOT_EMPTY: &str = "ERR To set a master the node must be empty and without 
 
 /// Whether this node has keys that no other node is known to have.
 pub(super) fn has_own_keys(client: &Client, view: &GroupView, shards: &mut dyn Shards) -> bool {
-    let (store, slots) = (&client.node.store, view.slots_in_sole_custody());
-    !slots.is_empty() && (store.is_unloaded() || keys_in(&store.layout, shards, &slots) > 0)
+    let (store, slots) = (client.node.store(), view.slots_in_sole_custody());
+    !slots.is_empty() && (store.is_unloaded() || keys_in(store.layout(), shards, &slots) > 0)
 }
 
 /// Refuses a command that would erase such keys. `of_primary` is Redis's error, which knows of no danger on a replica.
@@ -115,7 +115,7 @@ pub fn reset(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     at_most(args, 3, "CLUSTER")?;
     switches(args, 2, ["HARD", "SOFT"]).ok_or(CommandError::Syntax)?;
     check_may_erase(client, &view, shards, "ERR CLUSTER RESET can't be called with master nodes containing keys")?;
-    if client.node.store.pause.has_fence(WriteFence::Reset) {
+    if client.node.store().pause().has_fence(WriteFence::Reset) {
         return Err(CommandError::Text("ERR a reset is under way"));
     }
     // The node owns its slots until its removal is committed, and would then delete what it has acknowledged meanwhile.
@@ -128,7 +128,9 @@ pub fn failover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     at_most(args, 3, "CLUSTER")?;
     let [_, accepts_loss] = switches(args, 2, ["FORCE", "TAKEOVER"]).ok_or(CommandError::Syntax)?;
     let is_member = view.node(view.own_id).is_some_and(|own| own.role == NodeRole::Member);
-    if !client.node.store.replication.is_replica() || view.primary().is_some_and(|primary| primary.id == view.own_id) {
+    if !client.node.store().replication().is_replica()
+        || view.primary().is_some_and(|primary| primary.id == view.own_id)
+    {
         return Err(CommandError::Text("ERR You should send CLUSTER FAILOVER to a replica"));
     }
     let cannot_hand_over = matches!(view.hindrance(), Some(Hindrance::Loading | Hindrance::Unreachable));

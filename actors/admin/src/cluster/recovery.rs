@@ -13,12 +13,12 @@ use simurgh_store::shard::contents::keys_in;
 /// CLUSTER INVENTORY: where the node's data belongs, and how far it goes. It also answers outside any cluster.
 pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (view, node) = (view(client)?, client.node.clone());
-    let routes = node.slots.routes();
+    let routes = node.slots().routes();
     let foreign = routes.as_ref().map(|it| it.assignment.map.stray_slots(it.assignment.group)).unwrap_or_default();
     let orphaned = routes.as_ref().and_then(|it| it.group()).map(|it| view.orphaned(&it.leftovers).without(&it.slots));
     let foreign = foreign.union(&orphaned.unwrap_or_default());
     let strays: SlotSet =
-        foreign.iter().filter(|slot| keys_in(&node.store.layout, shards, &(*slot).into()) > 0).collect();
+        foreign.iter().filter(|slot| keys_in(node.store().layout(), shards, &(*slot).into()) > 0).collect();
     let (place, role) = (view.last_place.as_ref(), view.node(view.own_id).map(|own| own.role));
     let texts = [
         ("name", view.own_name.clone()),
@@ -35,8 +35,8 @@ pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards)
         ("takes_writes", u64::from(view.takes_writes && role == Some(NodeRole::Primary))),
         ("data_epoch", view.data_end.epoch),
         ("data_offset", view.data_end.offset),
-        ("keys", keys_in(&node.store.layout, shards, &SlotSet::all())),
-        ("stray_keys", keys_in(&node.store.layout, shards, &strays)),
+        ("keys", keys_in(node.store().layout(), shards, &SlotSet::all())),
+        ("stray_keys", keys_in(node.store().layout(), shards, &strays)),
     ];
     let users = view.map.iter().flat_map(|map| &map.users);
     let deleted_users: Vec<_> = users.filter(|(_, rules)| rules.is_none()).map(|(name, _)| name).collect();

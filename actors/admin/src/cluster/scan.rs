@@ -173,11 +173,11 @@ impl FoundKeys {
 /// The end of the run of slots from `first` on whose keys are all here. Keys that move one by one could slip past a scan, so it
 /// must wait for such a slot.
 fn last_whole_slot(client: &Client, first: HashSlot) -> Result<HashSlot, CommandError> {
-    let routes = client.node.slots.routes().ok_or(CommandError::ClusterDown)?;
+    let routes = client.node.slots().routes().ok_or(CommandError::ClusterDown)?;
     let (ownership, owned) = (&routes.ownership, &routes.group().ok_or(CommandError::ClusterDown)?.slots);
     let mut whole = owned.without(&ownership.frozen).without(&ownership.open.keys().copied().collect());
     // A replica may get the deletion of keys that have moved before it learns of their new owner.
-    if client.node.store.replication.is_replica() {
+    if client.node.store().replication().is_replica() {
         whole = ownership.leaving.iter().fold(whole, |whole, leaving| whole.without(leaving));
     }
     let run = whole.ranges().find(|(from, to)| (*from..=*to).contains(&first));
@@ -187,7 +187,7 @@ fn last_whole_slot(client: &Client, first: HashSlot) -> Result<HashSlot, Command
 /// CLUSTERSCAN cursor \[MATCH pattern\] \[COUNT count\] \[TYPE type\] \[SLOT slot\].
 pub fn clusterscan(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
-    let fingerprint = format!("{:x}", client.node.store.layout.hasher.hash(b"CLUSTERSCAN") >> 24 | 1);
+    let fingerprint = format!("{:x}", client.node.store().layout().hasher.hash(b"CLUSTERSCAN") >> 24 | 1);
     let command = Command::Server(ServerCommand::Clusterscan);
     let options = ScanOptions::parse(args, client.session.readable_keys(command, client.session.database))?;
     let cursor = Cursor::parse(args.at(1), &fingerprint)?;

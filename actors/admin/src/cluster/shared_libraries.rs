@@ -23,10 +23,10 @@ fn share(client: &mut Client, changes: SharedTexts, reply: OrderReply) -> Result
 }
 
 pub fn load(client: &mut Client, source: &[u8], collision: Collision, rules: LoadRules) -> Result<(), CommandError> {
-    let (node, mut copy) = (client.node.clone(), client.node.scripting.libraries().clone());
+    let (node, mut copy) = (client.node.clone(), client.node.scripting().libraries().clone());
     let collision = if copy.all().any(|library| *library.source == *source) { Collision::Replace } else { collision };
-    let mut library = copy.read(&node.scripting, source, collision).map_err(|error| error.reply())?;
-    library.functions = register(&node.scripting, &library, rules).map_err(|error| error.reply())?;
+    let mut library = copy.read(node.scripting(), source, collision).map_err(|error| error.reply())?;
+    library.functions = register(node.scripting(), &library, rules).map_err(|error| error.reply())?;
     let name = library.name.as_bytes().to_vec();
     copy.add(library, collision).map_err(|error| error.reply())?;
     share(client, [(name.clone(), Some(source.to_vec()))].into(), OrderReply::Text(name))
@@ -34,7 +34,7 @@ pub fn load(client: &mut Client, source: &[u8], collision: Collision, rules: Loa
 
 pub(crate) fn delete(client: &mut Client, name: &[u8]) -> Result<(), CommandError> {
     if !map_of(&*view(client)?)?.libraries.contains_key(name) {
-        client.node.scripting.libraries().clone().delete(name).map_err(|error| error.reply())?;
+        client.node.scripting().libraries().clone().delete(name).map_err(|error| error.reply())?;
     }
     share(client, [(name.to_vec(), None)].into(), OrderReply::Ok)
 }
@@ -42,7 +42,7 @@ pub(crate) fn delete(client: &mut Client, name: &[u8]) -> Result<(), CommandErro
 /// Makes `wanted` the libraries of all groups.
 pub fn replace(client: &mut Client, wanted: &Libraries) -> Result<(), CommandError> {
     let mut changes: SharedTexts = map_of(&*view(client)?)?.libraries.keys().map(|name| (name.clone(), None)).collect();
-    changes.extend(client.node.scripting.libraries().all().map(|library| (library.name.as_bytes().to_vec(), None)));
+    changes.extend(client.node.scripting().libraries().all().map(|library| (library.name.as_bytes().to_vec(), None)));
     changes.extend(wanted.all().map(|library| (library.name.as_bytes().to_vec(), Some(library.source.to_vec()))));
     share(client, changes, OrderReply::Ok)
 }

@@ -72,7 +72,7 @@ fn parse_range(args: &Args<'_>) -> Result<SlotSet, CommandError> {
 /// CLUSTER SLOT-STATS SLOTSRANGE first last, or CLUSTER SLOT-STATS ORDERBY metric \[LIMIT limit\] \[ASC | DESC\].
 pub fn slot_stats(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
-    let owned = client.node.slots.routes().and_then(|routes| Some(routes.group()?.slots.clone())).unwrap_or_default();
+    let owned = client.node.slots().routes().and_then(|routes| Some(routes.group()?.slots.clone())).unwrap_or_default();
     let metrics = if client.live().settings.on(ConfigKey::ClusterSlotStatsEnabled) { &METRICS } else { &METRICS[..1] };
     let (slots, ranking) = if args.is(2, "SLOTSRANGE") && args.len() == 5 {
         (parse_range(args)?.intersection(&owned), None)
@@ -82,8 +82,8 @@ pub fn slot_stats(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
         return Err(wrong_subcommand(args, "CLUSTER"));
     };
     let row = |slot| {
-        let keys = shards.shard(client.node.store.layout.shard_of_slot(slot_for(slot))).keys_in_slot(slot);
-        let load = client.node.stats.slot_loads.of(slot);
+        let keys = shards.shard(client.node.store().layout().shard_of_slot(slot_for(slot))).keys_in_slot(slot);
+        let load = client.node.stats().slot_loads.of(slot);
         (slot, [keys as u64, load.nanos / 1000, load.bytes_in, load.bytes_out])
     };
     let mut rows: Vec<_> = slots.iter().map(row).collect();

@@ -144,13 +144,13 @@ fn assign(
     let is_target = to == view.own_id;
 
     let empty_in_epoch = owned_in_epoch.filter(|_| !is_target);
-    if empty_in_epoch.is_some() && keys_in(&client.node.store.layout, shards, &slot.into()) > 0 {
+    if empty_in_epoch.is_some() && keys_in(client.node.store().layout(), shards, &slot.into()) > 0 {
         return Err(CommandError::Owned(format!(
             "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
         )));
     }
     if is_target {
-        client.node.slots.expect(&slot.into());
+        client.node.slots().expect(&slot.into());
     }
     let assignment = MapChange::AssignSlot { slot, to, empty_in_epoch };
     planted!(UnmovedKeysPurged, return change_map(client, vec![assignment]));

@@ -132,7 +132,8 @@ fn of_key(database: usize, entry: EntryRef<'_>, now_ms: i64) -> Digest {
 /// DEBUG DIGEST \[unix-time-milliseconds\].
 pub(super) fn all(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     catch_up_indexes(client, shards);
-    let (layout, catalog) = (&client.node.store.layout, encode_catalog(&client.node.store.indexes.index_set().catalog));
+    let (layout, catalog) =
+        (client.node.store().layout(), encode_catalog(&client.node.store().indexes().index_set().catalog));
     let now_ms = args.get(2).map_or(Some(client.batch.now_ms), parse_i64).ok_or(CommandError::NotAnInteger)?;
     let mut digest = if catalog.is_empty() { Digest::default() } else { Digest::of(&catalog) };
     for index in 0..layout.shards {
@@ -152,8 +153,8 @@ pub(super) fn all(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
 pub(super) fn values(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let mut digests = Vec::new();
     for key in args.from(2) {
-        let key = client.node.store.layout.hasher.key(key);
-        let index = client.node.store.layout.shard_of(&key);
+        let key = client.node.store().layout().hasher.key(key);
+        let index = client.node.store().layout().shard_of(&key);
         shards.shard(index).database_mut(client.session.database).load(&key, Need::Value)?;
         let entry = shards.shard(index).database(client.session.database).get(&key);
         let now_ms = client.batch.now_ms;

@@ -114,7 +114,7 @@ pub(super) fn listpack(client: &mut Client, args: &Args<'_>, shards: &mut dyn Sh
 
 /// DEBUG HTSTATS dbid.
 pub(super) fn tables(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let layout = &client.node.store.layout;
+    let layout = client.node.store().layout();
     let database = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
     let database = usize::try_from(database).ok().filter(|database| *database < layout.databases);
     let database = database.ok_or(CommandError::Text("ERR Out of range database"))?;

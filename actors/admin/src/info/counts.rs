@@ -4,8 +4,8 @@ use super::{InfoSource, Lines};
 use simurgh_node::registry::subscriptions::SubscriptionKind;
 
 pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let (node, rates) = (source.node, source.node.stats.samples.rates());
-    let stats = &node.stats;
+    let (node, rates) = (source.node, source.node.stats().samples.rates());
+    let stats = node.stats();
     lines.field("total_connections_received", stats.total_connections_received.get());
     lines.field("total_commands_processed", stats.total_commands_processed.get());
     lines.field("instantaneous_ops_per_sec", rates.commands);
@@ -30,24 +30,25 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.zeros(&["expired_time_cap_reached_count", "expire_cycle_cpu_milliseconds"]);
     lines.field("evicted_keys", source.sum(|shard| shard.stats.evicted));
     lines.field("evicted_clients", stats.evicted_clients.get());
-    lines.field("evicted_scripts", node.scripting.cache().evicted());
+    lines.field("evicted_scripts", node.scripting().cache().evicted());
     lines.zeros(&["total_eviction_exceeded_time", "current_eviction_exceeded_time"]);
     lines.field("keyspace_hits", source.sum(|shard| shard.stats.hits) + stats.shared_hits.get());
     lines.field("keyspace_misses", source.sum(|shard| shard.stats.misses) + stats.shared_misses.get());
-    lines.field("pubsub_channels", node.observers.pubsub.count(SubscriptionKind::Channel));
-    lines.field("pubsub_patterns", node.observers.pubsub.count(SubscriptionKind::Pattern));
-    lines.field("pubsubshard_channels", node.observers.pubsub.count(SubscriptionKind::ShardChannel));
+    lines.field("pubsub_channels", node.observers().pubsub.count(SubscriptionKind::Channel));
+    lines.field("pubsub_patterns", node.observers().pubsub.count(SubscriptionKind::Pattern));
+    lines.field("pubsubshard_channels", node.observers().pubsub.count(SubscriptionKind::ShardChannel));
     lines.zeros(&["latest_fork_usec", "total_forks"]);
-    lines.field("migrate_cached_sockets", node.migration_sockets.count());
-    lines.field("slave_expires_tracked_keys", node.store.shards.context.local_expiries.all().len());
-    let (defrag, current_ns) = (&node.stats.defrag, node.stats.defrag.current_ns(simurgh_kernel::time::monotonic_ns()));
+    lines.field("migrate_cached_sockets", node.migration_sockets().count());
+    lines.field("slave_expires_tracked_keys", node.store().shards().context.local_expiries.all().len());
+    let (defrag, current_ns) =
+        (&node.stats().defrag, node.stats().defrag.current_ns(simurgh_kernel::time::monotonic_ns()));
     lines.field("active_defrag_hits", defrag.hits.get());
     lines.field("active_defrag_misses", defrag.misses.get());
     lines.field("active_defrag_key_hits", defrag.key_hits.get());
     lines.field("active_defrag_key_misses", defrag.key_misses.get());
     lines.field("total_active_defrag_time", (defrag.ended_ns.get() + current_ns) / 1_000_000);
     lines.field("current_active_defrag_time", current_ns / 1_000_000);
-    let tracking = node.observers.tracking.counts();
+    let tracking = node.observers().tracking.counts();
     lines.field("tracking_total_keys", tracking.keys);
     lines.field("tracking_total_items", tracking.items);
     lines.field("tracking_total_prefixes", tracking.prefixes);
@@ -72,8 +73,8 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
 
 /// Redis's event loop fields, summed over all cores. A cycle lasts from a wake-up to the next sleep.
 fn event_loop(source: &InfoSource<'_>, lines: &mut Lines) {
-    let (turns, rates) = (source.node.stats.turns_so_far(), source.node.stats.samples.rates());
-    let nanos = source.node.stats.commands.total_nanos();
+    let (turns, rates) = (source.node.stats().turns_so_far(), source.node.stats().samples.rates());
+    let nanos = source.node.stats().commands.total_nanos();
     lines.field("eventloop_cycles", turns.turns);
     lines.field("eventloop_duration_sum", turns.busy_ns / 1000);
     lines.field("eventloop_duration_cmd_sum", nanos / 1000);
@@ -83,7 +84,7 @@ fn event_loop(source: &InfoSource<'_>, lines: &mut Lines) {
 
 /// INFO debug, which is shown only when named. Its AOF duration is the log writer's time.
 pub(super) fn debug(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let (stats, turns) = (&source.node.stats, source.node.stats.turns_so_far());
+    let (stats, turns) = (source.node.stats(), source.node.stats().turns_so_far());
     lines.field("eventloop_duration_aof_sum", stats.log_ns.get() / 1000);
     lines.field("eventloop_duration_cron_sum", stats.cron_ns.get() / 1000);
     lines.field("eventloop_duration_max", turns.longest_ns / 1000);
@@ -91,7 +92,7 @@ pub(super) fn debug(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn commandstats(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for (spec, count) in source.node.stats.commands.commands() {
+    for (spec, count) in source.node.stats().commands.commands() {
         let usec = count.nanos / 1000;
         let per_call = if count.calls == 0 { 0.0 } else { count.nanos as f64 / 1000.0 / count.calls as f64 };
         lines.field(
@@ -105,19 +106,19 @@ pub(super) fn commandstats(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn errorstats(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for (code, count) in source.node.stats.commands.errors() {
+    for (code, count) in source.node.stats().commands.errors() {
         lines.field(&format!("errorstat_{code}"), format_args!("count={count}"));
     }
 }
 
 pub(super) fn latencystats(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let live = source.node.configuration.current();
+    let live = source.node.configuration().current();
     if !live.config.latency_tracking {
         return;
     }
-    for (spec, _) in source.node.stats.commands.commands() {
+    for (spec, _) in source.node.stats().commands.commands() {
         let Some(command) = spec.command else { continue };
-        let (calls, histogram) = source.node.stats.commands.histogram(command);
+        let (calls, histogram) = source.node.stats().commands.histogram(command);
         if calls == 0 {
             continue;
         }

@@ -13,11 +13,11 @@ fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
 }
 
 pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let (node, live) = (source.node, source.node.configuration.current());
-    let is_loading = node.store.shows_as_loading();
+    let (node, live) = (source.node, source.node.configuration().current());
+    let is_loading = node.store().shows_as_loading();
     lines.field("loading", u8::from(is_loading));
-    lines.field("async_loading", u8::from(!is_loading && node.store.replication.peers().is_receiving_snapshot()));
-    let state = node.store.snapshots.status();
+    lines.field("async_loading", u8::from(!is_loading && node.store().replication().peers().is_receiving_snapshot()));
+    let state = node.store().snapshots().status();
     let active = state.active.clone();
     let (held, peak) = active.as_ref().map_or((0, 0), |active| (active.plan.held_bytes(), active.plan.peak_bytes()));
     lines.field("current_cow_peak", peak);
@@ -30,7 +30,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let now_s = source.now_ms / 1000;
     let seconds_of = |job| state.running(job).map_or(-1, |active| (now_s - active.began_ms / 1000).max(0));
     let status = |is_ok| if is_ok { "ok" } else { "err" };
-    lines.field("rdb_changes_since_last_save", node.stats.changes.get().saturating_sub(state.changes_saved));
+    lines.field("rdb_changes_since_last_save", node.stats().changes.get().saturating_sub(state.changes_saved));
     lines.field("rdb_bgsave_in_progress", u8::from(state.is_saving()));
     lines.field("rdb_last_save_time", state.last_save_s);
     lines.field("rdb_last_bgsave_status", status(state.saves.is_ok()));
@@ -38,42 +38,42 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("rdb_current_bgsave_time_sec", seconds_of(SnapshotJob::Save));
     lines.field("rdb_saves", state.saves.count);
     lines.field("rdb_save_points", live.config.save_points.len());
-    lines.field("rdb_refuses_writes", u8::from(node.store.is_stopped_by_failed_save(&live.config)));
+    lines.field("rdb_refuses_writes", u8::from(node.store().is_stopped_by_failed_save(&live.config)));
     lines.field("rdb_last_cow_size", state.saves.held_bytes);
-    let load = node.store.loading.figures();
+    let load = node.store().loading().figures();
     lines.field("rdb_last_load_keys_expired", load.keys_expired);
     lines.field("rdb_last_load_keys_loaded", load.keys_loaded);
     lines.field("aof_enabled", u8::from(live.config.append_only));
     lines.field(
         "aof_rewrite_in_progress",
-        u8::from(state.is_active(SnapshotJob::Rewrite) || node.store.log.status().stage.lacks_base()),
+        u8::from(state.is_active(SnapshotJob::Rewrite) || node.store().log().status().stage.lacks_base()),
     );
-    let is_base_postponed = state.is_saving() && node.store.log.status().stage.lacks_base();
+    let is_base_postponed = state.is_saving() && node.store().log().status().stage.lacks_base();
     lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled || is_base_postponed));
     lines.field("aof_last_rewrite_time_sec", state.rewrites.seconds);
     lines.field("aof_current_rewrite_time_sec", seconds_of(SnapshotJob::Rewrite));
     lines.field("aof_last_bgrewrite_status", status(state.rewrites.is_ok()));
     lines.field("aof_rewrites", state.rewrites.count);
     lines.field("aof_rewrites_consecutive_failures", state.rewrites.failures);
-    lines.field("aof_last_write_status", status(!node.store.log.status().refuses));
+    lines.field("aof_last_write_status", status(!node.store().log().status().refuses));
     lines.field("aof_last_cow_size", state.rewrites.held_bytes);
     lines.zeros(&["module_fork_in_progress", "module_fork_last_cow_size"]);
     if live.config.append_only {
-        let (size, backlog) = (node.store.files.bytes(), node.store.log.stream().queued_bytes);
+        let (size, backlog) = (node.store().files().bytes(), node.store().log().stream().queued_bytes);
         lines.field("aof_current_size", size);
-        lines.field("aof_base_size", node.store.files.bytes_at_base());
-        lines.field("aof_kept_size", node.store.files.kept.bytes());
-        lines.field("aof_oldest_restorable_time", node.store.files.kept.oldest_restorable_s(&node.store));
-        lines.field("aof_retention_shortfall_sec", node.store.files.kept.shortfall_s(&node.store));
+        lines.field("aof_base_size", node.store().files().bytes_at_base());
+        lines.field("aof_kept_size", node.store().files().kept.bytes());
+        lines.field("aof_oldest_restorable_time", node.store().files().kept.oldest_restorable_s(node.store()));
+        lines.field("aof_retention_shortfall_sec", node.store().files().kept.shortfall_s(node.store()));
         lines.field("aof_pending_rewrite", u8::from(state.rewrite_scheduled));
         lines.field("aof_buffer_length", backlog);
         lines.field("aof_pending_bio_fsync", 0);
         lines.field("aof_delayed_fsync", 0);
-        lines.field("aof_position", node.store.log.stream().end);
-        lines.field("aof_safe_position", node.store.log.kept(Promise::InForce));
-        lines.field("aof_synced_position", node.store.log.kept(Promise::Synced));
+        lines.field("aof_position", node.store().log().stream().end);
+        lines.field("aof_safe_position", node.store().log().kept(Promise::InForce));
+        lines.field("aof_synced_position", node.store().log().kept(Promise::Synced));
         lines.field("aof_fsync", live.config.append_fsync.name());
-        lines.field("aof_base_missing", u8::from(node.store.log.status().stage.lacks_base()));
+        lines.field("aof_base_missing", u8::from(node.store().log().status().stage.lacks_base()));
     }
     if is_loading {
         let (read, total) = (load.read_bytes, load.total_bytes);

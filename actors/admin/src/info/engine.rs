@@ -4,14 +4,14 @@ use super::{InfoSource, Lines};
 use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) fn engine(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let Some(engine) = &source.node.store.engine else { return };
+    let Some(engine) = source.node.store().engine() else { return };
     let (tier, figures, shards) = (&engine.tier, &engine.figures, &source.census.shards);
     let lookups: u64 = shards.iter().map(|shard| shard.stats.engine_lookups).sum();
-    let (cold_reads, state) = (tier.cold_reads.load(Relaxed), source.node.store.snapshots.status());
+    let (cold_reads, state) = (tier.cold_reads.load(Relaxed), source.node.store().snapshots().status());
     lines.field("storage_engine", engine.kind);
     lines.field("engine_data_bytes", engine.data_bytes());
     lines.field("engine_disk_bytes", figures.disk_bytes.load(Relaxed));
-    lines.field("engine_max_size", source.node.configuration.current().config.engine_max_bytes);
+    lines.field("engine_max_size", source.node.configuration().current().config.engine_max_bytes);
     lines.field("engine_resident_keys", shards.iter().map(|shard| shard.resident_keys).sum::<usize>());
     lines.field("engine_changed_keys", tier.backlog().keys);
     lines.field("engine_lookups", lookups);

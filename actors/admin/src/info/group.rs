@@ -5,16 +5,16 @@ use simurgh_cluster::group::{Hindrance, NodeRole, NodeView};
 use simurgh_group::readiness::readiness;
 
 pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let Some(view) = source.node.group.view() else { return };
+    let Some(view) = source.node.group().view() else { return };
     let role = match view.node(view.own_id).map(|own| own.role) {
         None => "none",
         Some(NodeRole::Arbiter) => "arbiter",
-        Some(_) if source.node.store.replication.is_replica() => "replica",
+        Some(_) if source.node.store().replication().is_replica() => "replica",
         Some(_) => "primary",
     };
     let name_of = |node: Option<&NodeView>| node.map(|node| node.entry.name.clone()).unwrap_or_default();
     let leader = view.leader.and_then(|leader| view.map.as_ref()?.nodes.get(&leader));
-    let waits_for_quorum = source.node.configuration.current().config.waits_for_quorum;
+    let waits_for_quorum = source.node.configuration().current().config.waits_for_quorum;
     lines.field("group_enabled", 1);
     lines.field("group_name", &view.service);
     lines.field("group_state", view.state.name());
@@ -24,8 +24,8 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("group_primary", name_of(view.primary()));
     lines.field("group_leader", leader.map_or("", |entry| &entry.name));
     lines.field("group_durability", if waits_for_quorum { "quorum" } else { "async" });
-    lines.field("group_weakened_writes", source.node.stats.group_weakened_writes.get());
-    lines.field("group_log_cuts", source.node.stats.group_log_cuts.get());
+    lines.field("group_weakened_writes", source.node.stats().group_weakened_writes.get());
+    lines.field("group_log_cuts", source.node.stats().group_log_cuts.get());
     lines.field("group_nodes", view.nodes.len());
     lines.field("group_members", view.members);
     lines.field("group_acks", view.acks());

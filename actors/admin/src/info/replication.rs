@@ -8,15 +8,15 @@ use simurgh_log::{Log, StreamHead};
 use simurgh_store::role::{ReplicaStage, Upstream, UpstreamStage};
 
 pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let (store, live) = (&source.node.store, source.node.configuration.current());
+    let (store, live) = (source.node.store(), source.node.configuration().current());
     // Read before the offset, because a further replica takes that offset to be at least this recent.
-    let lag_ms = store.replication.lag_ms();
-    let (config, peers, head) = (&live.config.replication, store.replication.peers(), store.log.head());
+    let lag_ms = store.replication().lag_ms();
+    let (config, peers, head) = (&live.config.replication, store.replication().peers(), store.log().head());
     lines.field("role", if peers.upstream.is_some() { "slave" } else { "master" });
     if let Some(upstream) = &peers.upstream {
         // Operators of a Redis Cluster wait for this line before they stop the primary.
         let cannot_take_over = FailoverRules::of(&live.config).is_asynchronous
-            && source.node.group.view().is_some_and(|view| view.awaits_membership());
+            && source.node.group().view().is_some_and(|view| view.awaits_membership());
         link_to_primary(upstream, upstream.stage == UpstreamStage::Connected && !cannot_take_over, head.offset, lines);
         lines.field("master_current_sync_attempts", upstream.attempts.0);
         lines.field("master_total_sync_attempts", upstream.attempts.1);
@@ -27,7 +27,7 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
         if config.read_lag_ms_max > 0 {
             lines.field("replica_lag_ms", lag_ms.unwrap_or(-1));
         }
-        lines.field("replica_dropped_writes", store.log.stream().dropped_writes);
+        lines.field("replica_dropped_writes", store.log().stream().dropped_writes);
         if !upstream.refusal.is_empty() {
             lines.field("replica_refusal", &upstream.refusal);
         }
@@ -40,7 +40,7 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
         lines.field("min_slaves_good_slaves", peers.good(config.lag_seconds_max));
     }
     if config.throttle_bytes > 0 {
-        lines.field("repl_throttling", u8::from(store.log.throttle.is_engaged()));
+        lines.field("repl_throttling", u8::from(store.log().throttle.is_engaged()));
     }
     for (index, replica) in peers.replicas.values().enumerate() {
         let (state, lag) = match replica.stage {
@@ -63,7 +63,7 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     };
     lines.field("master_failover_state", failover);
     history(&head, lines);
-    backlog(&store.log, config.backlog_bytes, lines);
+    backlog(store.log(), config.backlog_bytes, lines);
 }
 
 fn link_to_primary(upstream: &Upstream, is_up: bool, offset: u64, lines: &mut Lines) {

@@ -4,7 +4,7 @@ use super::{InfoSource, Lines};
 use simurgh_storage::SLOTS;
 
 pub(super) fn search(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let (indexes, bytes) = (&source.node.store.indexes, source.node.store.memory.index_bytes());
+    let (indexes, bytes) = (source.node.store().indexes(), source.node.store().memory().index_bytes());
     let (index_set, cursors) = (indexes.index_set(), indexes.cursors.lock().count());
     let building = || index_set.members.values().map(|member| &member.life).filter(|life| !life.is_walked());
     let least_slots = building().map(|life| life.walked_slots()).min().unwrap_or(SLOTS);

@@ -11,9 +11,9 @@ use std::sync::atomic::Ordering::Relaxed;
 pub(super) static ABOUT: LazyLock<process::About> = LazyLock::new(process::about);
 
 pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let (node, live) = (source.node, source.node.configuration.current());
+    let (node, live) = (source.node, source.node.configuration().current());
     let config = &live.config;
-    let uptime_s = (source.now_ms - node.process.started_ms).max(0) / 1000;
+    let uptime_s = (source.now_ms - node.process().started_ms).max(0) / 1000;
     lines.field("redis_version", &config.names.advertised_version);
     lines.field("simurgh_version", env!("CARGO_PKG_VERSION"));
     lines.field("simurgh_build", if cfg!(debug_assertions) { "debug (not for measuring)" } else { "release" });
@@ -23,11 +23,11 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("redis_mode", if config.cluster.is_some() { "cluster" } else { "standalone" });
     lines.field("os", &ABOUT.os);
     lines.field("arch_bits", usize::BITS);
-    lines.field("multiplexing_api", if node.stats.rings.get() > 0 { "io_uring" } else { net::READINESS_CALL });
+    lines.field("multiplexing_api", if node.stats().rings.get() > 0 { "io_uring" } else { net::READINESS_CALL });
     lines.field("process_id", ABOUT.id);
     lines
         .field("process_supervised", if config.supervised == Supervised::No { "no" } else { config.supervised.name() });
-    lines.field("run_id", &node.process.run_id);
+    lines.field("run_id", &node.process().run_id);
     lines.field("tcp_port", if config.port == 0 { config.tls_port } else { config.port });
     lines.field("server_time_usec", time::wall_us());
     lines.field("uptime_in_seconds", uptime_s);
@@ -36,11 +36,11 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("configured_hz", config.hz);
     lines.field("lru_clock", (source.now_ms / 1000) & 0xff_ffff);
     lines.field("executable", &ABOUT.executable);
-    lines.field("config_file", node.process.config_file.as_deref().unwrap_or(""));
-    lines.field("threads", node.process.cores);
-    lines.field("shards", node.store.layout.shards);
+    lines.field("config_file", node.process().config_file.as_deref().unwrap_or(""));
+    lines.field("threads", node.process().cores);
+    lines.field("shards", node.store().layout().shards);
     lines.field("io_threads_active", 0);
-    if let Some(wait) = node.store.shutdown.drain.running() {
+    if let Some(wait) = node.store().shutdown().drain.running() {
         lines.field("shutdown_in_milliseconds", wait.remaining_ms());
     }
     let listeners = [("listener0", "tcp", config.port), ("listener2", "tls", config.tls_port)];
@@ -53,14 +53,14 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn clients(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let counts = &source.node.clients.counts;
+    let counts = &source.node.clients().counts;
     lines.field("connected_clients", counts.connected.load(Relaxed));
     lines.field("cluster_connections", 0);
-    lines.field("maxclients", source.node.configuration.current().config.max_clients);
+    lines.field("maxclients", source.node.configuration().current().config.max_clients);
     lines.field("client_recent_max_input_buffer", counts.input_max.load(Relaxed));
     lines.field("client_recent_max_output_buffer", counts.output_max.load(Relaxed));
     lines.field("blocked_clients", counts.blocked.load(Relaxed));
-    lines.field("tracking_clients", source.node.observers.tracking.counts().clients);
+    lines.field("tracking_clients", source.node.observers().tracking.counts().clients);
     lines.field("pubsub_clients", counts.subscribed.load(Relaxed));
     lines.field("watching_clients", counts.watching.load(Relaxed));
     lines.field("clients_in_timeout_table", 0);
@@ -71,12 +71,12 @@ pub(super) fn clients(source: &mut InfoSource<'_>, lines: &mut Lines) {
 
 /// The cores, with the connections that each serves.
 pub(super) fn threads(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for core in 0..source.node.process.cores {
-        let served = source.node.clients.count_on(core);
+    for core in 0..source.node.process().cores {
+        let served = source.node.clients().count_on(core);
         lines.field(&format!("io_thread_{core}"), format_args!("clients={served}"));
     }
-    lines.field("moved_connections", source.node.stats.moved_connections.get());
-    lines.field("long_commands", source.node.stats.long_commands.get());
+    lines.field("moved_connections", source.node.stats().moved_connections.get());
+    lines.field("long_commands", source.node.stats().long_commands.get());
 }
 
 pub(super) fn cpu(source: &mut InfoSource<'_>, lines: &mut Lines) {
@@ -91,10 +91,10 @@ pub(super) fn cpu(source: &mut InfoSource<'_>, lines: &mut Lines) {
     // Valkey's: the time in which a thread was not asleep.
     let cores = source
         .node
-        .stats
+        .stats()
         .turns
         .get()
-        .map(|turns| &turns[..source.node.process.cores.min(turns.len())])
+        .map(|turns| &turns[..source.node.process().cores.min(turns.len())])
         .unwrap_or_default();
     let seconds = |turns: &simurgh_kernel::core::Turns| turns.so_far().busy_ns as f64 / 1e9;
     if let Some((main, others)) = cores.split_first() {
@@ -106,8 +106,8 @@ pub(super) fn cpu(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn hot_keys(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    if let Some(session) = source.node.stats.hot_keys.latest() {
-        lines.field("hotkeys-tracking-active", u8::from(session.is_running(&source.node.configuration)));
+    if let Some(session) = source.node.stats().hot_keys.latest() {
+        lines.field("hotkeys-tracking-active", u8::from(session.is_running(source.node.configuration())));
         lines.field("hotkeys-cmd-cpu-time", session.overhead_ns.get() / 1_000_000);
     }
 }
@@ -120,11 +120,11 @@ pub(super) fn modules(_source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn cluster(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    lines.field("cluster_enabled", u8::from(source.node.configuration.current().config.cluster.is_some()));
+    lines.field("cluster_enabled", u8::from(source.node.configuration().current().config.cluster.is_some()));
 }
 
 pub(super) fn actors(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for ServiceFigures { service, running, backlog, restarts } in source.node.store.service_figures() {
+    for ServiceFigures { service, running, backlog, restarts } in source.node.store().service_figures() {
         let Service { name, parent, policy } = service;
         let policy = match policy {
             Policy::Restart => "restart",

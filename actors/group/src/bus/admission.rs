@@ -60,7 +60,7 @@ impl Stranger {
     pub fn at(stream: &NetStream, node: &Node, encryption: Encryption) -> std::io::Result<Self> {
         let address = PeerAddress { remote: stream.remote_address()?, local: stream.local_address()? };
         let certificate = stream.peer_certificate();
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let peer = Peer { way: Way::GroupPort, address: &address, certificate: certificate.as_ref() };
         let user = admission(&live, peer).user();
         Ok(Self {
@@ -98,7 +98,7 @@ impl Bus {
             strong.push(secret);
         } else {
             // A node of a cluster that lets this peer run any command has nothing that a secret could protect.
-            if peer.is_near || (node.store.layout.hasher.is_for_cluster() && !peer.needs_login) {
+            if peer.is_near || (node.store().layout().hasher.is_for_cluster() && !peer.needs_login) {
                 strong.extend(passwords(node));
                 if peer.needs_login { &mut weak } else { &mut strong }.push(Secret::default());
             } else {
@@ -148,27 +148,32 @@ impl Bus {
         }
         // The node has just started, or its group has just got its secret. A node of the map connects again.
         let trusts_ids = self.recognition.lock().trusts_ids;
-        let map =
-            self.node.group.view().and_then(|view| view.map.clone()).filter(|_| trusts_ids).ok_or(BusError::Silent)?;
+        let map = self
+            .node
+            .group()
+            .view()
+            .and_then(|view| view.map.clone())
+            .filter(|_| trusts_ids)
+            .ok_or(BusError::Silent)?;
         if envelope.is_from_node_of(&map) { Ok(()) } else { Err(WireError::Password.into()) }
     }
 }
 
 fn group_secret(node: &Node) -> Option<Secret> {
-    node.configuration.current().settings.secret(ConfigKey::GroupSecret)
+    node.configuration().current().settings.secret(ConfigKey::GroupSecret)
 }
 
 fn second_secret(node: &Node) -> Option<Secret> {
-    node.configuration.current().settings.secret(ConfigKey::GroupSecondSecret)
+    node.configuration().current().settings.secret(ConfigKey::GroupSecondSecret)
 }
 
 fn cluster_password(node: &Node) -> Option<Secret> {
-    password_of(node).filter(|_| node.store.layout.hasher.is_for_cluster())
+    password_of(node).filter(|_| node.store().layout().hasher.is_for_cluster())
 }
 
 /// `masterauth` and `requirepass`.
 fn passwords(node: &Node) -> Vec<Secret> {
-    let settings = &node.configuration.current().settings;
+    let settings = &node.configuration().current().settings;
     // ACL SETUSER may have withdrawn that password.
     let is_valid = |password: &Secret| settings.users.authenticate(DEFAULT_USER, password).is_some();
     let own = settings.secret(ConfigKey::RequirePass).filter(is_valid);
@@ -179,7 +184,7 @@ fn passwords(node: &Node) -> Vec<Secret> {
 
 /// The digests of all passwords with which a node of a cluster can log in here.
 fn digests(node: &Node) -> Vec<Secret> {
-    let live = node.configuration.current();
+    let live = node.configuration().current();
     let user = live.settings.users.get(live.config.replication.user.as_deref().unwrap_or(DEFAULT_USER));
     let user = user.filter(|_| live.config.cluster.is_some());
     user.into_iter().flat_map(|user| user.password_digests()).map(|digest| digest.into_bytes().into()).collect()

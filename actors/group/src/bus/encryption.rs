@@ -34,13 +34,13 @@ pub enum Encryption {
 
 impl Encryption {
     pub(super) fn of(node: &Node) -> Self {
-        let settings = &node.configuration.current().settings;
+        let settings = &node.configuration().current().settings;
         let authority = || settings.filled(ConfigKey::TlsCaCertFile).or(settings.filled(ConfigKey::TlsCaCertDir));
         if settings.on(ConfigKey::TlsReplication) {
             Self::Always
         } else if settings.on(ConfigKey::TlsCluster) {
             Self::Asked
-        } else if authority().is_some() && node.tls.current().is_ok() {
+        } else if authority().is_some() && node.tls().current().is_ok() {
             Self::IfAsked
         } else {
             Self::Never
@@ -71,7 +71,7 @@ impl Bus {
         if !is_tls {
             return Ok(stream);
         }
-        let (stream, _) = self.node.tls.current()?.accept(stream, remote).await?;
+        let (stream, _) = self.node.tls().current()?.accept(stream, remote).await?;
         Ok(stream)
     }
 
@@ -90,7 +90,7 @@ impl Bus {
         }
         let stream = connect().await?;
         // With TLS 1.3, only the first read shows that the peer has refused this node's certificate.
-        let greeted = async { read_greeting(self.node.tls.secure_link(stream, &peer.host).await?).await };
+        let greeted = async { read_greeting(self.node.tls().secure_link(stream, &peer.host).await?).await };
         greeted.await.map_err(|failure| BusError::Tls(format!("{failure}. {NEEDS_TLS}")))
     }
 }

@@ -36,7 +36,7 @@ enum Proof {
 impl Login {
     /// The login with which a connection begins, or the reason why the peer is refused.
     pub fn new(node: &Node, address: PeerAddress, certificate: Option<CertificateFacts>) -> Result<Self, &'static str> {
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let mut login = Self { address, certificate, is_optional: false, proof: None, unproven_name: None };
         match admission(&live, login.peer(Way::SentinelQuestion)) {
             Admission::Refused(reason) => return Err(reason),
@@ -57,7 +57,7 @@ impl Login {
 
     /// A refusal leaves the login as it was.
     pub fn authenticate(&mut self, node: &Node, name: &[u8], password: &[u8]) -> Result<(), &'static str> {
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let users = &live.settings.users;
         let admission = admission(&live, self.peer(Way::SentinelQuestion));
         let own = live.settings.secret(ConfigKey::GroupSentinelPassword);
@@ -80,7 +80,7 @@ impl Login {
     }
 
     fn record_wrong_password(&self, node: &Node, user: &[u8]) {
-        node.stats.acl_access_denied_auth.add(1);
+        node.stats().acl_access_denied_auth.add(1);
         let PeerAddress { remote, local } = &self.address;
         SidePortDenial { protocol: "sentinel", remote, local, reason: "auth", object: "AUTH", user }.record(node);
     }
@@ -107,7 +107,7 @@ impl Login {
     }
 
     fn failover_permission(&self, node: &Node) -> Result<(), &'static str> {
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let user = match &self.proof {
             Some(Proof::PortPassword) => return Ok(()),
             Some(Proof::User(user)) => user,
@@ -123,5 +123,5 @@ impl Login {
 
 /// Asks the user's present rules, which may have changed since the login.
 fn allows(node: &Node, user: &AclUser, command: Command) -> bool {
-    node.configuration.current().settings.users.successor_of(user).is_some_and(|user| user.allows_command(command))
+    node.configuration().current().settings.users.successor_of(user).is_some_and(|user| user.allows_command(command))
 }

@@ -46,14 +46,14 @@ impl SentinelRoute {
 
 /// Publishes the events of a change on the ports for clients. Subscribers on `tls-port` are told TLS ports.
 pub fn tell_client_ports(node: &Node, before: &Arc<GroupView>, now: &Arc<GroupView>, sender: &Publisher) {
-    let config = &node.configuration.current().config;
+    let config = &node.configuration().current().config;
     for is_tls_port in [false, true] {
         let route = SentinelRoute { is_tls_port, own_ip: None };
         let is_meant =
             |client: &ClientShared| SentinelRoute::new(config, &client.address.local).is_tls_port == is_tls_port;
         let events = sentinel::events(&route.adapt(before.clone()), &route.adapt(now.clone()), AskedPort::Data);
         for SentinelEvent { channel, text } in events {
-            node.observers.publish_among(config, channel.as_bytes(), text.as_bytes(), sender, is_meant);
+            node.observers().publish_among(config, channel.as_bytes(), text.as_bytes(), sender, is_meant);
         }
     }
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub fn bind(node: &Node, config: &Config, port: u16) -> Result<Vec<Listener>, GroupError> {
     let listeners =
         bind_port(config, port).map_err(|error| GroupError::Bind { directive: "group-sentinel-port", error })?;
-    let mut sockets = node.group.sentinel.lock();
+    let mut sockets = node.group().sentinel.lock();
     if sockets.core.is_none() && !listeners.is_empty() {
         sockets.core = Some(Core::start("sentinel", 0).map_err(GroupError::Thread)?);
     }
@@ -22,14 +22,14 @@ pub fn bind(node: &Node, config: &Config, port: u16) -> Result<Vec<Listener>, Gr
 
 /// Serves these sockets instead of the former ones.
 pub fn serve(node: &Arc<Node>, listeners: Vec<Listener>) {
-    let mut sockets = node.group.sentinel.lock();
+    let mut sockets = node.group().sentinel.lock();
     for former in std::mem::replace(&mut sockets.listeners, listeners.into_iter().map(Arc::new).collect()) {
         if let Err(error) = former.stop() {
             tracing::warn!("The former Sentinel port stays open until a restart: {error}");
         }
     }
     let Some(core) = &sockets.core else { return };
-    let supervisor = &node.store.supervisor;
+    let supervisor = node.store().supervisor();
     for listener in &sockets.listeners {
         core.spawn(supervisor.restarting(services::SENTINEL_PORT, (node.clone(), listener.clone()), super::accept));
     }

@@ -84,7 +84,7 @@ impl DeferredRead {
         let store = connection.client().node.store.clone();
         let small = time::timeout(SMALL_READ, &mut work).await.ok();
         // What the read holds is soon given back, and must evict no key.
-        let transient = small.is_none().then(|| store.memory.transient.add_copy());
+        let transient = small.is_none().then(|| store.memory().transient.add_copy());
         let conclusion = match small {
             Some(conclusion) => conclusion,
             None => match watch(connection, &store, &mut work).await {
@@ -122,7 +122,7 @@ impl DeferredRead {
     /// The same for a read that began in `epoch`. It fails in a later one: the group may have given up writes that it has seen.
     pub fn hold_reply_of_epoch(client: &mut Client, epoch: u64, position: u64) -> Result<(), CommandError> {
         let store = &client.node.store;
-        if store.log.status().is_in_group && store.replication.epoch() != epoch {
+        if store.log().status().is_in_group && store.replication().epoch() != epoch {
             return Err(CommandError::Text("TRYAGAIN This node has changed its role while the query ran"));
         }
         Self::hold_reply(client, position);
@@ -134,8 +134,8 @@ async fn watch(connection: &mut dyn Attendant, store: &Store, work: &mut Work) -
     let node_ends = async {
         time::sleep(BRIEF_READ).await;
         store
-            .news
-            .until(Topic::State, || store.pause.has_fence(WriteFence::Upgrade) || store.shutdown.is_asked())
+            .news()
+            .until(Topic::State, || store.pause().has_fence(WriteFence::Upgrade) || store.shutdown().is_asked())
             .await;
     };
     let attended = async {
@@ -146,7 +146,7 @@ async fn watch(connection: &mut dyn Attendant, store: &Store, work: &mut Work) -
     };
     match unless(node_ends, attended).await {
         Some(outcome) => outcome.ok_or(Unwanted::ForGood),
-        None if store.shutdown.is_asked() && !store.pause.has_fence(WriteFence::Upgrade) => Err(Unwanted::ForGood),
+        None if store.shutdown().is_asked() && !store.pause().has_fence(WriteFence::Upgrade) => Err(Unwanted::ForGood),
         None => Err(Unwanted::ForUpgrade),
     }
 }

@@ -88,7 +88,7 @@ impl Session {
     fn waives_quorum(&self) -> bool {
         self.durability.group_choice() == Some(GroupChoice::Async)
             && self.live.config.waits_for_quorum
-            && self.node.store.log.status().is_in_group
+            && self.node.store.log().status().is_in_group
     }
 
     /// A write command has changed something.
@@ -138,14 +138,14 @@ impl Acknowledged {
 
     /// The position is read first: it also moves while there is no file, but a base that is installed later covers it.
     fn is_on_disk(&self, node: &Node) -> bool {
-        let is_synced = node.store.log.kept(Promise::Synced) >= self.position;
-        planted!(EarlyWaitAof if node.store.log.status().mode != FsyncMode::Off, return is_synced);
-        is_synced && node.store.log.status().stage == AofStage::On
+        let is_synced = node.store.log().kept(Promise::Synced) >= self.position;
+        planted!(EarlyWaitAof if node.store.log().status().mode != FsyncMode::Off, return is_synced);
+        is_synced && node.store.log().status().stage == AofStage::On
     }
 
     /// Whether it asks for an append-only file that is switched off.
     fn is_futile(&self, node: &Node) -> bool {
-        self.local && node.store.log.status().stage == AofStage::Off
+        self.local && node.store.log().status().stage == AofStage::Off
     }
 
     /// Whether nothing more is waited for.
@@ -157,12 +157,12 @@ impl Acknowledged {
     }
 
     fn replicas_reached(&self, node: &Node) -> i64 {
-        node.store.replication.peers().holding(self.offset, self.is_aof)
+        node.store.replication().peers().holding(self.offset, self.is_aof)
     }
 
     /// Whether the server's role has changed since the command was sent.
     pub fn is_outdated(&self, node: &Node) -> bool {
-        node.store.replication.epoch() != self.epoch
+        node.store.replication().epoch() != self.epoch
     }
 
     /// Waits until the condition holds, the timeout passes, or the node stops.
@@ -171,13 +171,13 @@ impl Acknowledged {
             node.store.request_acks(self.offset);
         }
         if self.local {
-            node.store.log.want(client.core(), Wish::Synced(self.position));
+            node.store.log().want(client.core(), Wish::Synced(self.position));
         }
         loop {
             let is_local_met = self.is_local_met(node);
-            let news = pin!(node.store.news.next(if is_local_met { Topic::Replicas } else { Topic::Log }));
+            let news = pin!(node.store.news().next(if is_local_met { Topic::Replicas } else { Topic::Log }));
             let is_late = self.deadline_ns.is_some_and(|deadline_ns| time::monotonic_ns() >= deadline_ns);
-            if self.is_met(node) || is_late || node.store.shutdown.is_asked() {
+            if self.is_met(node) || is_late || node.store.shutdown().is_asked() {
                 return;
             }
             if self.is_local_met(node) == is_local_met {

@@ -44,7 +44,7 @@ pub struct ClientIdentity {
 
 /// Only a primary logs a wrong proof. A true node may come to a former primary that has restarted.
 fn record_wrong_proof(session: &Session, user: &AclUser) {
-    if session.node.store.log.progress().led.is_some() {
+    if session.node.store.log().progress().led.is_some() {
         session.node.stats.acl_access_denied_auth.add(1);
         session.record_refusal("auth", b"AUTH", user.name());
     }
@@ -122,7 +122,7 @@ impl Session {
 
     /// Signs in with a password, which came with `command`.
     pub fn authenticate(&mut self, command: &[u8], name: &[u8], password: &[u8]) -> Result<(), CommandError> {
-        if name == MEMBER_LOGIN && self.node.store.log.status().is_in_group {
+        if name == MEMBER_LOGIN && self.node.store.log().status().is_in_group {
             return sign_in_member(self, password);
         }
         if name == PEER_LOGIN && self.live.config.cluster.is_some() {

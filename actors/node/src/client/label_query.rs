@@ -36,7 +36,7 @@ pub fn run_label_query(
 /// `position` is that of the latest change that the selection may have seen.
 fn defer(client: &mut Client, query: LabelQuery, selection: Selection, position: u64) {
     let (node, mut reply) = (client.node.clone(), client.reply.for_part());
-    let epoch = node.store.replication.epoch();
+    let epoch = node.store.replication().epoch();
     DeferredRead::start(client, async move {
         let work = move |selection| answer(&query, selection, &mut reply).map(|()| reply);
         let answered = on_worker(&node, selection, work).await;
@@ -64,7 +64,7 @@ pub async fn on_worker<T: Send + 'static>(
 /// Whether this node may answer from its own keys. In a cluster its group must have all slots, and a replica also needs READONLY.
 pub fn can_answer_alone(client: &Client) -> bool {
     let has_all_slots = || client.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded());
-    let may_read_copy = || !client.node.store.replication.is_replica() || client.shared.reads_on_replica();
+    let may_read_copy = || !client.node.store.replication().is_replica() || client.shared.reads_on_replica();
     client.live().config.cluster.is_none() || (has_all_slots() && may_read_copy())
 }
 
@@ -93,7 +93,7 @@ impl ReadCheck {
     /// With the rights that the client has now.
     pub fn of(client: &Client) -> Self {
         let user = client.session.identity.user.clone().filter(|user| !user.is_unrestricted());
-        Self { user, database: client.session.database, databases: client.node.store.layout.databases }
+        Self { user, database: client.session.database, databases: client.node.store.layout().databases }
     }
 
     /// `args` is an admitted request, which has its command's original name.

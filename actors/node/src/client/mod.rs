@@ -89,7 +89,7 @@ impl Client {
     ) -> Self {
         shared.fixed_memory.fetch_add(size_of::<Self>(), Relaxed);
         let mut reply = Reply::default();
-        reply.set_watch(&node.store.memory.large_replies.watch());
+        reply.set_watch(&node.store.memory().large_replies.watch());
         Self {
             session: Session::new(node.clone(), shared.clone(), rules),
             incoming: LentIncoming::default(),
@@ -100,7 +100,7 @@ impl Client {
             effects: Effects::default(),
             outbox: Outbox::default(),
             reply: Output::new(reply),
-            random: node.store.shards.context.random_for(shared.id),
+            random: node.store.shards().context.random_for(shared.id),
             dispatch,
             node,
             shared,
@@ -144,20 +144,20 @@ impl Client {
         self.session.refresh();
         let limits = self.session.limits();
         if self.node.configuration.renames.is_empty() {
-            self.incoming.parse(&self.node.store.layout, limits);
+            self.incoming.parse(self.node.store.layout(), limits);
         } else {
-            self.incoming.parse_renamed(&self.node.store.layout, limits, &self.node.configuration.renames);
+            self.incoming.parse_renamed(self.node.store.layout(), limits, &self.node.configuration.renames);
         }
         if self.incoming.has_marked_names() {
             self.incoming.settle_spellings(self.shared.is_import_source.load(std::sync::atomic::Ordering::Relaxed));
         }
         if self.incoming.may_name_plugins(&self.node.scripting) {
-            self.incoming.find_plugins(&self.node.scripting, &self.node.store.layout);
+            self.incoming.find_plugins(&self.node.scripting, self.node.store.layout());
         }
         if self.incoming.buffer.len() >= Knob::SharedString.or(SHARED_BYTES_MIN) {
             self.effects.request = self.incoming.share_buffer();
         }
-        let (wide, layout) = (&self.node.scripting.wide, &self.node.store.layout);
+        let (wide, layout) = (&self.node.scripting.wide, self.node.store.layout());
         if wide.has_any() {
             self.incoming.widen(layout, |args| wide.has(args, layout));
         }

@@ -162,7 +162,7 @@ impl Output {
         }
         let hard_bytes = live.config.client_output_buffer_limits.normal.hard_bytes;
         let of_all = if session.shared.no_evict.load(Relaxed) { 0 } else { live.clients_bytes_max as u64 };
-        let room = live.settings.container.map_or(0, |container| session.node.store.memory.room_in(container) as u64);
+        let room = live.settings.container.map_or(0, |container| session.node.store.memory().room_in(container) as u64);
         let bytes = [hard_bytes, of_all, room].into_iter().filter(|bytes| *bytes > 0).min().unwrap_or(u64::MAX);
         let end = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_add(self.sent + OUTPUT_UNCOUNTED);
         self.buffer.give_up_at(end.saturating_sub(self.buffer.attached_bytes()));

@@ -53,7 +53,7 @@ impl Pushes {
     /// This client as the source of a message. [`Pushes::settle`] must follow.
     fn publisher(&mut self, session: &Session, is_in_script: bool) -> Publisher {
         // A script may write to further shards behind its message, so that waits for the script's end in any mode.
-        let must_wait = session.node.store.log.status().mode != FsyncMode::Off || is_in_script;
+        let must_wait = session.node.store.log().status().mode != FsyncMode::Off || is_in_script;
         if self.embargo.is_none() && must_wait {
             self.embargo = Some(Embargo::new(session.promise()));
         }

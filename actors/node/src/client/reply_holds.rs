@@ -104,10 +104,10 @@ impl ReplyHolds {
         self.insert(ReplyHold { start, position, promise, embargo: None, has_waker: false, key });
         let store = &session.node.store;
         if matches!(promise, Promise::Synced | Promise::Quorum) {
-            store.log.want(session.shared.core(), Wish::Synced(position));
+            store.log().want(session.shared.core(), Wish::Synced(position));
         }
         if promise == Promise::Quorum {
-            store.log.want(session.shared.core(), Wish::Committed(position));
+            store.log().want(session.shared.core(), Wish::Committed(position));
         }
     }
 
@@ -119,7 +119,7 @@ impl ReplyHolds {
     /// A node closes its clients when their writes may never be committed. Their positions are reached later all the same.
     #[inline]
     pub(crate) fn is_kept(session: &Session, promise: Promise, position: u64) -> bool {
-        position <= session.node.store.log.kept(promise)
+        position <= session.node.store.log().kept(promise)
             && (promise < Promise::Quorum || !session.shared.close_asap.load(Relaxed))
     }
 
@@ -127,10 +127,10 @@ impl ReplyHolds {
     #[cold]
     pub(crate) fn add_confirmation(&mut self, session: &Session, start: usize) {
         let store = &session.node.store;
-        if !store.replication.is_replica() {
+        if !store.replication().is_replica() {
             planted!(UnconfirmedReads, return);
-            let round = store.log.ask_round();
-            store.log.want(session.shared.core(), Wish::Confirmed(round));
+            let round = store.log().ask_round();
+            store.log().want(session.shared.core(), Wish::Confirmed(round));
             self.add(session, start, round, Promise::Confirmed);
         }
     }
@@ -189,12 +189,12 @@ impl ReplyHolds {
             Some(_) | None if has_waker => false,
             Some(embargo) => embargo.position_or_wake(waker).is_some(),
             None => {
-                session.node.store.log.wake_when_kept(session.shared.core(), hold.promise, hold.position, waker);
+                session.node.store.log().wake_when_kept(session.shared.core(), hold.promise, hold.position, waker);
                 // The position may have become safe before the waker was there.
-                hold.position <= session.node.store.log.kept(hold.promise)
+                hold.position <= session.node.store.log().kept(hold.promise)
             }
         };
-        if hold.is_spared(&session.node.store.log) {
+        if hold.is_spared(session.node.store.log()) {
             self.0.pop_front();
             return Poll::Ready(());
         }

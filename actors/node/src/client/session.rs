@@ -122,7 +122,7 @@ impl Session {
 
     /// The promise for this client's replies, from the server's mode and its own choice.
     pub fn promise(&self) -> Option<Promise> {
-        self.node.store.log.promise(self.durability.in_force())
+        self.node.store.log().promise(self.durability.in_force())
     }
 
     /// Whether MULTI queues the command.
@@ -151,7 +151,7 @@ impl Session {
     pub fn acl_request<'a>(&self, command: Command, args: &Args<'a>) -> AclRequest<'a> {
         let queued = self.transaction.as_ref().and_then(|transaction| transaction.database);
         let database = queued.unwrap_or(self.database);
-        AclRequest { command, args: *args, database, databases: self.node.store.layout.databases }
+        AclRequest { command, args: *args, database, databases: self.node.store.layout().databases }
     }
 
     /// Closes the connection once the replies so far are sent, unless it closes at once.

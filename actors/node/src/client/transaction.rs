@@ -220,7 +220,7 @@ impl WatchedKeys {
 pub fn end_watch(client: &mut Client, shards: &mut dyn Shards) {
     if !client.session.watch.is_empty() {
         let node = client.node.clone();
-        client.session.watch.end(&node.store.layout, shards);
+        client.session.watch.end(node.store.layout(), shards);
         client.shared.note_watched(None);
     }
 }

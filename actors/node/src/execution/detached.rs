@@ -142,7 +142,7 @@ pub fn reattach(client: &mut Client, session: DetachedSession, all: &mut AllShar
     let shards = &mut HeldShards(all.for_requests(&client.node.locks));
     let restored = restore_session(client, session, shards);
     if restored.is_none() {
-        client.session.watch.end(&client.node.store.layout, shards);
+        client.session.watch.end(client.node.store.layout(), shards);
     }
     restored
 }
@@ -185,10 +185,10 @@ fn run_setup(client: &mut Client, setup: Vec<u8>, shards: &mut dyn Shards) -> Op
     incoming.buffer = setup;
     while !incoming.buffer.is_empty() {
         incoming.parse(
-            &client.node.store.layout,
+            client.node.store.layout(),
             Limits { unauthenticated: false, bulk_max: simurgh_storage::LENGTH_MAX as i64 },
         );
-        incoming.find_plugins(&client.node.scripting, &client.node.store.layout);
+        incoming.find_plugins(&client.node.scripting, client.node.store.layout());
         incoming.peek()?;
         while let Some(request) = incoming.peek() {
             let command = request.found.command()?;

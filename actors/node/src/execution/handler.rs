@@ -50,8 +50,9 @@ impl Client {
         match self.session.rules.expiry {
             Expiry::ByNode => {
                 // A replica leaves expiry to its primary, as `import-mode` does to its source.
-                effects.is_importing = self.session.live.config.import_mode | self.node.store.replication.is_replica();
-                effects.keeps_expired = effects.is_importing || self.node.store.pause.stops_expiry();
+                effects.is_importing =
+                    self.session.live.config.import_mode | self.node.store.replication().is_replica();
+                effects.keeps_expired = effects.is_importing || self.node.store.pause().stops_expiry();
                 effects.shows_expired = effects.is_importing && self.shared.is_import_source.load(Relaxed);
             }
             Expiry::ByPrimary => {
@@ -71,7 +72,7 @@ impl Client {
         let writes_expire = effects.is_importing || effects.keeps_expired;
         planted!(StalePause, let writes_expire = effects.is_importing);
         effects.rules =
-            CommandRules::new(writes_expire, stamps_changes).with_engine(self.node.store.layout.tier.is_some());
+            CommandRules::new(writes_expire, stamps_changes).with_engine(self.node.store.layout().tier.is_some());
     }
 
     /// Builds the context for a data command.
@@ -99,7 +100,7 @@ impl Client {
             database: self.session.database,
             now_ms: self.batch.now_ms,
             settings: self.session.live.storage_for(self.session.rules.origin),
-            layout: &self.node.store.layout,
+            layout: self.node.store.layout(),
             random: &mut self.random,
             first_hash,
             no_touch: self.session.no_touch,

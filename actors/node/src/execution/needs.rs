@@ -44,7 +44,7 @@ impl Client {
     pub(super) fn shards_wanted_by_state(&self, next: &Prepared) -> ShardSet {
         let Lookup::Found(command) = next.found else { return ShardSet::EMPTY };
         if let Some(walking) = &self.pending.walking {
-            return ShardSet::one(walking.walk.shard(&self.node.store.layout));
+            return ShardSet::one(walking.walk.shard(self.node.store.layout()));
         }
         let watched =
             if command.has(CommandTraits::ENDS_WATCH) { self.session.watch.shards() } else { ShardSet::EMPTY };

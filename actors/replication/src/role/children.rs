@@ -32,7 +32,7 @@ impl Children {
         let epoch = order.as_ref().map(|order| order.epoch);
         self.link.take_if(|(served, _)| Some(*served) != epoch);
         if let Some(order) = order.filter(|_| self.link.is_none()) {
-            let link = self.node.store.supervisor.task(services::PRIMARY_LINK, keep_following(order));
+            let link = self.node.store().supervisor().task(services::PRIMARY_LINK, keep_following(order));
             self.link = epoch.zip(Some(ChildTask::spawn(link)));
         }
     }

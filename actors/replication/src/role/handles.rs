@@ -40,19 +40,19 @@ pub(crate) struct RoleHandles {
 
 impl RoleHandles {
     pub fn of(node: &Node) -> Self {
-        let store = &node.store;
+        let store = node.store();
         Self {
             state: RoleState::shared(node),
-            replication: store.replication.clone(),
-            shards: store.shards.clone(),
-            log: store.log.clone(),
-            pause: store.pause.clone(),
-            clients: node.clients.clone(),
-            scripting: node.scripting.clone(),
-            group: node.group.clone(),
-            configuration: node.configuration.clone(),
-            news: store.news.clone(),
-            is_cluster: store.layout.hasher.is_for_cluster(),
+            replication: store.replication().clone(),
+            shards: store.shards().clone(),
+            log: store.log().clone(),
+            pause: store.pause().clone(),
+            clients: node.clients().clone(),
+            scripting: node.scripting().clone(),
+            group: node.group().clone(),
+            configuration: node.configuration().clone(),
+            news: store.news().clone(),
+            is_cluster: store.layout().hasher.is_for_cluster(),
             data: NodeData(store.clone()),
         }
     }
@@ -81,14 +81,14 @@ impl NodeData {
 
     /// Notes where the append-only file ends now, for replicas that want to continue from there.
     pub fn index_end(&self) {
-        self.0.files.index_end(&self.0.log);
+        self.0.files().index_end(self.0.log());
     }
 
     /// Loads the files of an unloaded member, or else stops the node. Fails if the node is stopping anyway.
     pub async fn load_again(&self, role: &RoleState) -> Result<(), LinkError> {
         let store = &self.0;
-        match load_member(store, role, store.replication.epoch()).await {
-            Err(error) if !store.shutdown.is_asked() => {
+        match load_member(store, role, store.replication().epoch()).await {
+            Err(error) if !store.shutdown().is_asked() => {
                 store.fail(&format!("This member cannot load its files again: {error}")).await
             }
             outcome => outcome,
@@ -98,7 +98,7 @@ impl NodeData {
     /// Takes back the part of a batch that ran before one of its commands failed. The append-only file has none of it.
     pub async fn restore_copy(&self) {
         let store = &self.0;
-        while !store.shutdown.is_asked()
+        while !store.shutdown().is_asked()
             && !store.is_unloaded()
             && let Err(error) = reload(store, Reload::Log).await
         {

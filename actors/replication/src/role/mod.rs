@@ -67,7 +67,7 @@ pub fn start(node: &Arc<Node>, dispatch: Dispatch, core: &Core) {
     };
     let mailbox = RoleState::of(node).mailbox();
     mailbox.send_once(RoleMessage::RoleChanged);
-    core.spawn(node.store.supervisor.actor(services::ROLE, mailbox, async { actor }));
+    core.spawn(node.store().supervisor().actor(services::ROLE, mailbox, async { actor }));
 }
 
 /// Handles an event in the sender's thread. REPLICAOF must change the role before it answers, also inside a transaction, and a group

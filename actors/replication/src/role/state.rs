@@ -72,12 +72,12 @@ impl RoleState {
     }
 
     pub fn of(node: &Node) -> &Self {
-        let owner: &dyn Any = &*node.role;
+        let owner: &dyn Any = &**node.role();
         owner.downcast_ref().expect(ONLY_OWNER)
     }
 
     pub(super) fn shared(node: &Node) -> Arc<Self> {
-        let owner: Arc<dyn Any + Send + Sync> = node.role.clone();
+        let owner: Arc<dyn Any + Send + Sync> = node.role().clone();
         owner.downcast().expect(ONLY_OWNER)
     }
 

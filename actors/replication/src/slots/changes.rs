@@ -19,14 +19,14 @@ pub(super) struct SlotChanges<'a> {
 impl<'a> SlotChanges<'a> {
     /// All shards are held.
     pub fn begin(node: &'a Node, slots: SlotSet) -> Self {
-        let reader = node.store.log.read_after_snapshot(true);
+        let reader = node.store().log().read_after_snapshot(true);
         let offset = reader.head.offset;
         Self { node, offset, reader, filter: SlotFilter::new(slots), collected: Vec::new() }
     }
 
     /// Reads the stream up to where it ends now.
     pub fn collect(&mut self) -> Result<(), String> {
-        let log = &self.node.store.log;
+        let log = self.node.store().log();
         let mut bytes = Vec::new();
         let end = log.head().offset;
         while self.offset < end {
@@ -45,7 +45,7 @@ impl<'a> SlotChanges<'a> {
                 Poll::Pending => return Err("the change stream was replaced".to_owned()),
             }
         }
-        let bytes_max = self.node.configuration.current().config.client_output_buffer_limits.replica.hard_bytes;
+        let bytes_max = self.node.configuration().current().config.client_output_buffer_limits.replica.hard_bytes;
         if bytes_max > 0 && self.collected.len() as u64 > bytes_max { Err(too_slow()) } else { Ok(()) }
     }
 }

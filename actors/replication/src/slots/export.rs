@@ -29,7 +29,7 @@ const INTERRUPTED: &str = "the source was not the primary for a while";
 /// Sends the migration of this number. It `is_interrupted` if an earlier task for it was ended.
 #[tracing::instrument(level = "debug", name = "migration", skip(node, is_interrupted))]
 pub(super) async fn run(node: Arc<Node>, number: u64, is_interrupted: bool) {
-    if let Some(migration) = node.slots.routes().and_then(|routes| routes.running(number).cloned()) {
+    if let Some(migration) = node.slots().routes().and_then(|routes| routes.running(number).cloned()) {
         Export { node: &node, number, migration, link: None, changes: None }.run(is_interrupted).await;
     }
 }
@@ -44,7 +44,7 @@ struct Export<'a> {
 
 impl Export<'_> {
     async fn run(mut self, is_interrupted: bool) {
-        let settings = &self.node.configuration.current().settings;
+        let settings = &self.node.configuration().current().settings;
         let mut machine = if is_interrupted {
             tracing::warn!("Migration {} is given up: {INTERRUPTED}", self.number);
             sometimes!(ExportInterrupted);
@@ -56,9 +56,9 @@ impl Export<'_> {
         let pause_max = Duration::from_millis(
             settings.number::<u64>(ConfigKey::ClusterSlotMigrationWritePauseTimeout).min(u32::MAX.into()),
         );
-        self.node.slots.begin_export(self.number);
+        self.node.slots().begin_export(self.number);
         loop {
-            self.node.slots.note_export(self.number, |progress| progress.step = machine.step().name());
+            self.node.slots().note_export(self.number, |progress| progress.step = machine.step().name());
             let outcome = match machine.step().clone() {
                 ExportStep::Connect => self.connect().await,
                 ExportStep::Snapshot => self.send_snapshot().await,
@@ -84,7 +84,7 @@ impl Export<'_> {
 
     fn assert_fenced(&self) {
         planted!(NoFence, return);
-        let routes = self.node.slots.routes().filter(|routes| routes.running(self.number).is_some());
+        let routes = self.node.slots().routes().filter(|routes| routes.running(self.number).is_some());
         assert!(
             routes.is_none_or(|routes| routes.fences.contains(&self.number)),
             "slots are fenced before they change their owner"
@@ -93,8 +93,8 @@ impl Export<'_> {
 
     async fn connect(&mut self) -> Result<ExportEvent, String> {
         let (node, slots) = (self.node, &self.migration.slots);
-        node.group.until(|| !node.slots.routes().is_some_and(|routes| routes.has_leftovers_in(slots))).await;
-        let routes = self.node.slots.routes().ok_or("this node has left the cluster")?;
+        node.group().until(|| !node.slots().routes().is_some_and(|routes| routes.has_leftovers_in(slots))).await;
+        let routes = self.node.slots().routes().ok_or("this node has left the cluster")?;
         let target = routes.assignment.map.nodes.get(&self.migration.primaries.1).ok_or("the target has gone")?;
         self.link = Some(
             TargetLink::open(self.node, &target.address.for_clients(), routes.assignment.map.id, self.number).await?,
@@ -107,28 +107,28 @@ impl Export<'_> {
 
     async fn send(&mut self, bytes: &[u8]) -> Result<(), String> {
         self.link.as_mut().expect("the first step has connected").send(bytes).await?;
-        self.node.slots.note_export(self.number, |progress| progress.bytes_sent += bytes.len() as u64);
+        self.node.slots().note_export(self.number, |progress| progress.bytes_sent += bytes.len() as u64);
         Ok(())
     }
 
     /// A node makes one snapshot at a time, so this waits for a save, a rewrite or a full sync.
     async fn send_snapshot(&mut self) -> Result<ExportEvent, String> {
-        let (store, slots) = (&self.node.store, self.migration.slots.clone());
+        let (store, slots) = (self.node.store(), self.migration.slots.clone());
         let (sender, mut pieces) = mpsc::channel(PIECES_AHEAD);
         let (plan, ended) = loop {
-            let is_ready = || store.may_transfer() && !store.awaits_base() && !store.pause.is_fenced();
-            store.news.until(Topic::State, is_ready).await;
-            let mut held = store.shards.suspend().await;
-            if store.replication.is_replica() {
+            let is_ready = || store.may_transfer() && !store.awaits_base() && !store.pause().is_fenced();
+            store.news().until(Topic::State, is_ready).await;
+            let mut held = store.shards().suspend().await;
+            if store.replication().is_replica() {
                 return Err("this node is no longer the primary".to_owned());
             }
             last_slot::check_migrations(self.node, &mut held)?;
             let changes = SlotChanges::begin(self.node, slots.clone());
-            let (target, head) = (SnapshotTarget::Links(vec![sender.clone()]), store.log.head());
+            let (target, head) = (SnapshotTarget::Links(vec![sender.clone()]), store.log().head());
             let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: Some(slots.clone()) };
             if let Some(begun) = store.begin_transfer(&mut held, transfer) {
                 let keys = held.keys_in(&slots);
-                self.node.slots.note_export(self.number, |progress| progress.keys_total = keys);
+                self.node.slots().note_export(self.number, |progress| progress.keys_total = keys);
                 self.changes = Some(changes);
                 break begun;
             }
@@ -136,7 +136,7 @@ impl Export<'_> {
         drop(sender);
         while let Some(piece) = pieces.recv().await {
             self.send(&piece).await?;
-            self.node.slots.note_export(self.number, |progress| progress.keys_sent = plan.keys());
+            self.node.slots().note_export(self.number, |progress| progress.keys_sent = plan.keys());
             self.changes.iter_mut().try_for_each(SlotChanges::collect)?;
             core::yield_now().await;
         }
@@ -161,9 +161,9 @@ impl Export<'_> {
     }
 
     async fn raise_fence(&mut self) -> Result<ExportEvent, String> {
-        while self.node.debug.holds_migrations.load(Ordering::Relaxed) {
+        while self.node.debug().holds_migrations.load(Ordering::Relaxed) {
             self.send_changes(false).await?;
-            self.node.slots.note_export(self.number, |progress| progress.step = "waiting-to-pause");
+            self.node.slots().note_export(self.number, |progress| progress.step = "waiting-to-pause");
             time::sleep(PROPOSAL_PAUSE).await;
         }
         self.set_fence(true).await
@@ -171,15 +171,15 @@ impl Export<'_> {
 
     async fn set_fence(&self, is_raised: bool) -> Result<ExportEvent, String> {
         planted!(NoFence, let is_raised = false);
-        let mut held = self.node.store.shards.suspend().await;
+        let mut held = self.node.store().shards().suspend().await;
         if is_raised {
             last_slot::check_migrations(self.node, &mut held)?;
         }
-        self.node.slots.set_fence(&held, self.number, is_raised);
+        self.node.slots().set_fence(&held, self.number, is_raised);
         report_fact(self.node);
         if !is_raised {
             review_waits(self.node);
-            self.node.group.wake();
+            self.node.group().wake();
         }
         Ok(ExportEvent::Done)
     }
@@ -192,7 +192,7 @@ impl Export<'_> {
     }
 
     async fn order(&self, change: MapChange) -> Result<(), String> {
-        self.node.group.order(Order::Change(vec![change])).await.map_err(|_| "the node stops")?
+        self.node.group().order(Order::Change(vec![change])).await.map_err(|_| "the node stops")?
     }
 
     async fn fail(&mut self, reason: &str, is_untouched: bool) -> Result<ExportEvent, String> {

@@ -13,7 +13,7 @@ use simurgh_store::shard::AllShards;
 use std::sync::Arc;
 
 fn is_allowed(node: &Node) -> bool {
-    node.configuration.current().settings.on(ConfigKey::ClusterAllowReplicaMigration)
+    node.configuration().current().settings.on(ConfigKey::ClusterAllowReplicaMigration)
 }
 
 /// Why the group must not join another.
@@ -31,7 +31,8 @@ pub(super) fn follow(node: &Arc<Node>, shards: &mut AllShards<'_>, before: &Rout
     let (map, own) = (&now.assignment.map, now.assignment.group);
     let is_done = now.group().is_some_and(|group| group.slots.is_empty() && group.open.is_empty())
         && map.running_migrations().all(|(_, migration)| migration.to != own);
-    let Some(start) = node.store.log.progress().led.filter(|start| start.group == own && is_done && is_allowed(node))
+    let Some(start) =
+        node.store().log().progress().led.filter(|start| start.group == own && is_done && is_allowed(node))
     else {
         return;
     };
@@ -42,12 +43,12 @@ pub(super) fn follow(node: &Arc<Node>, shards: &mut AllShards<'_>, before: &Rout
     }
     let (node, changes) = (node.clone(), vec![MapChange::RequireEpoch(start.epoch), MapChange::Replicate(primary)]);
     // A refusal leaves an empty group, which is no harm.
-    core::spawn(async move { _ = node.group.order(Order::Change(changes)).await });
+    core::spawn(async move { _ = node.group().order(Order::Change(changes)).await });
 }
 
 /// Fails if the running migrations would end the group, and with it keys that no other node has.
 pub(super) fn check_migrations(node: &Node, shards: &mut AllShards<'_>) -> Result<(), String> {
-    let Some(routes) = node.slots.routes().filter(|_| is_allowed(node)) else { return Ok(()) };
+    let Some(routes) = node.slots().routes().filter(|_| is_allowed(node)) else { return Ok(()) };
     let leaving = SlotSet::union_of(&routes.ownership.leaving);
     let is_last = routes.group().is_some_and(|group| group.slots.without(&leaving).is_empty());
     let obstacle = is_last.then(|| obstacle(shards, &routes)).flatten();

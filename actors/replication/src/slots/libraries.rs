@@ -8,7 +8,7 @@ use simurgh_store::shard::ShardMessage;
 
 pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
     let differs = |(name, wanted): &(&Vec<u8>, &Option<Vec<u8>>)| {
-        let libraries = node.scripting.libraries();
+        let libraries = node.scripting().libraries();
         libraries.all().find(|library| library.name.as_bytes() == *name).map(|library| &*library.source)
             != wanted.as_deref()
     };
@@ -18,11 +18,11 @@ pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
     }
     // A new library may have a function that a deleted one had.
     due.sort_by_key(|(_, wanted)| wanted.is_some());
-    let mut held = node.store.shards.suspend().await;
+    let mut held = node.store().shards().suspend().await;
     for (name, wanted) in due {
         let (outcome, record): (_, &[&[u8]]) = match wanted {
-            Some(source) => (load(&node.scripting, source), &[b"FUNCTION", b"LOAD", b"REPLACE", source]),
-            None => (node.scripting.libraries().delete(name), &[b"FUNCTION", b"DELETE", name]),
+            Some(source) => (load(node.scripting(), source), &[b"FUNCTION", b"LOAD", b"REPLACE", source]),
+            None => (node.scripting().libraries().delete(name), &[b"FUNCTION", b"DELETE", name]),
         };
         match outcome {
             Ok(()) => held.send(ShardMessage::Record(record)),

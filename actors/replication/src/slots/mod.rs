@@ -53,14 +53,14 @@ impl SlotKeeper {
         let hidden = Arc::new(assignment.as_ref().map(hidden_slots).unwrap_or_default());
         let mut held = hold_for_group(role).await;
         held.send(ShardMessage::Hide(&hidden));
-        let before = node.slots.routes();
-        node.slots.assign(&held, assignment);
+        let before = node.slots().routes();
+        node.slots().assign(&held, assignment);
         let owned =
             |routes: &Option<Arc<Routes>>| routes.as_ref().and_then(|routes| Some(routes.group()?.slots.clone()));
-        let now = node.slots.routes();
+        let now = node.slots().routes();
         strays::follow(node, &mut held, before.as_deref(), now.as_deref());
         let nodes = now.as_ref().and_then(|routes| Some(routes.group()?.reign.as_ref()?.members.len()));
-        node.stats.slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
+        node.stats().slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
         if owned(&before) != owned(&now) {
             end_subscriptions(node, &owned(&now).unwrap_or_default());
             if let Some((before, now)) = before.as_ref().zip(now.as_ref()) {
@@ -75,11 +75,11 @@ impl SlotKeeper {
 
     /// Starts and stops tasks after a change of the routes or of the role.
     pub async fn review(&mut self, node: &Arc<Node>) {
-        let (routes, is_primary) = (node.slots.routes(), !node.store.replication.is_replica());
+        let (routes, is_primary) = (node.slots().routes(), !node.store().replication().is_replica());
         self.exports.retain(|number, task| {
             let is_running = routes.as_ref().is_some_and(|routes| routes.running(*number).is_some());
             if task.take_if(|_| !is_running || !is_primary).is_some() {
-                node.slots.end_export(*number);
+                node.slots().end_export(*number);
             }
             is_running
         });
@@ -92,15 +92,15 @@ impl SlotKeeper {
                 }
                 let is_interrupted = self.exports.contains_key(&number);
                 let export = export::run(node.clone(), number, is_interrupted);
-                let task = ChildTask::spawn(node.store.supervisor.task(services::SLOT_EXPORT, export));
+                let task = ChildTask::spawn(node.store().supervisor().task(services::SLOT_EXPORT, export));
                 self.exports.insert(number, Some(task));
             }
             if !std::mem::replace(&mut self.is_purge_started, true) {
-                core::spawn(node.store.supervisor.restarting(services::SLOT_PURGE, node.clone(), purge::run));
+                core::spawn(node.store().supervisor().restarting(services::SLOT_PURGE, node.clone(), purge::run));
             }
             libraries::follow(node, &map.libraries).await;
         }
-        node.group.wake();
+        node.group().wake();
     }
 }
 
@@ -111,7 +111,7 @@ fn hidden_slots(SlotAssignment { map, group, .. }: &SlotAssignment) -> SlotSet {
 }
 
 fn report_fact(node: &Node) {
-    if let Some((start, routes)) = node.store.log.progress().led.zip(node.slots.routes()) {
+    if let Some((start, routes)) = node.store().log().progress().led.zip(node.slots().routes()) {
         sim_hooks::report_fact(|| GroupFact::Serves {
             epoch: start.epoch,
             group: start.group,
@@ -122,7 +122,7 @@ fn report_fact(node: &Node) {
 
 /// Sends away the clients that wait for keys of other groups. The others may have missed a change while their slots were frozen.
 fn review_waits(node: &Node) {
-    let routes = node.slots.routes();
+    let routes = node.slots().routes();
     let may_stay = |key: &[u8]| {
         let slot = HashSlot::of_key(key);
         routes.as_ref().is_some_and(|routes| {
@@ -130,7 +130,7 @@ fn review_waits(node: &Node) {
                 && (routes.ownership.owns(slot) || routes.ownership.open.contains_key(&slot))
         })
     };
-    for (client, waiter) in node.clients.all().iter().filter_map(|client| Some((client, client.waiter()?))) {
+    for (client, waiter) in node.clients().all().iter().filter_map(|client| Some((client, client.waiter()?))) {
         if waiter.keys.iter().all(|key| may_stay(key)) {
             client.inbox.send(ConnectionMessage::Retry);
         } else {
@@ -142,16 +142,16 @@ fn review_waits(node: &Node) {
 
 /// Ends the subscriptions to shard channels outside the `owned` slots, and tells their clients.
 fn end_subscriptions(node: &Node, owned: &SlotSet) {
-    let (kind, live) = (SubscriptionKind::ShardChannel, node.configuration.current());
-    for client in node.clients.all() {
+    let (kind, live) = (SubscriptionKind::ShardChannel, node.configuration().current());
+    for client in node.clients().all() {
         for name in client.subscriptions.names(kind).iter().filter(|name| !owned.contains(HashSlot::of_key(name))) {
-            node.observers.pubsub.unsubscribe(&node.store.layout.hasher, kind, name, &client);
+            node.observers().pubsub.unsubscribe(&node.store().layout().hasher, kind, name, &client);
             let mut push = Reply::new(Protocol::Resp3);
             push.push(3);
             push.bulk(b"sunsubscribe");
             push.bulk(name);
             push.count(client.subscriptions.told(kind));
-            node.clients.push(&live.config, &client, Push::Message(push.bytes().into(), None));
+            node.clients().push(&live.config, &client, Push::Message(push.bytes().into(), None));
         }
     }
 }

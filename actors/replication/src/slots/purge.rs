@@ -30,10 +30,10 @@ struct Due {
 }
 
 fn due(node: &Node) -> Option<Due> {
-    let (routes, start) = node.slots.routes().zip(node.store.log.progress().led)?;
+    let (routes, start) = node.slots().routes().zip(node.store().log().progress().led)?;
     let leftovers = &routes.group().filter(|_| routes.assignment.group == start.group)?.leftovers;
-    let view = node.group.view().filter(|_| !leftovers.is_empty())?;
-    let spared = view.orphaned(leftovers).union(&leftovers.intersection(&node.slots.strays()));
+    let view = node.group().view().filter(|_| !leftovers.is_empty())?;
+    let spared = view.orphaned(leftovers).union(&leftovers.intersection(&node.slots().strays()));
     let deleted = view.deletable(leftovers).without(&spared);
     (!deleted.is_empty() || !spared.is_empty()).then_some(Due { epoch: start.epoch, deleted, spared })
 }
@@ -53,20 +53,20 @@ impl Warrant<'_> {
 
 impl PurgeWarrant for Warrant<'_> {
     fn allows_step(&self) -> bool {
-        self.is_due() && !self.node.store.puts_off_changes() && !self.node.store.is_engine_behind()
+        self.is_due() && !self.node.store().puts_off_changes() && !self.node.store().is_engine_behind()
     }
 }
 
 /// Runs for as long as the node does.
 pub(super) async fn run(node: Arc<Node>) {
     loop {
-        node.group.until(|| due(&node).is_some()).await;
+        node.group().until(|| due(&node).is_some()).await;
         if let Some(Due { epoch, deleted, spared }) = due(&node)
             && purge(&node, &deleted, epoch).await.is_some()
         {
             let slots = deleted.union(&spared);
             // After a refusal the slots are still listed, and this runs again.
-            let _ = node.group.order(Order::Change(vec![MapChange::NotePurged { epoch, slots }])).await;
+            let _ = node.group().order(Order::Change(vec![MapChange::NotePurged { epoch, slots }])).await;
         }
         time::sleep(REST).await;
     }
@@ -74,15 +74,15 @@ pub(super) async fn run(node: Arc<Node>) {
 
 /// Returns `None` if the epoch ends before the deletions are committed, or the proof that the keys are elsewhere.
 async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
-    let store = &node.store;
-    let leads = || store.log.progress().led.filter(|start| start.epoch == epoch).map(drop);
+    let store = node.store();
+    let leads = || store.log().progress().led.filter(|start| start.epoch == epoch).map(drop);
     let warrant = Warrant { node, slots, epoch };
-    for index in 0..store.layout.shards {
-        let own = slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
+    for index in 0..store.layout().shards {
+        let own = slots.iter().filter(|slot| store.layout().shard_of_slot(slot_for(*slot)) == index).collect();
         let mut purge = Purge { warrant: &warrant, slots: own, failure: None };
         while !purge.slots.is_empty() {
             store.until_ready_for_changes().await;
-            store.shards.ask_steps(index, usize::MAX, ShardMessage::Purge(&mut purge)).await;
+            store.shards().ask_steps(index, usize::MAX, ShardMessage::Purge(&mut purge)).await;
             if !warrant.is_due() {
                 return None;
             }
@@ -94,10 +94,10 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
         }
     }
     rarely!(PurgeInterrupted, return None);
-    let position = store.log.head().file_position;
-    store.log.want(CORE, Wish::Committed(position));
+    let position = store.log().head().file_position;
+    store.log().want(CORE, Wish::Committed(position));
     // Until the epoch itself is committed, a member with a longer log can win an election and bring such keys back.
-    let is_committed = || store.log.progress().committed.is_some() && store.log.kept(Promise::Quorum) >= position;
-    store.news.until(Topic::Log, || leads().is_none() || is_committed()).await;
+    let is_committed = || store.log().progress().committed.is_some() && store.log().kept(Promise::Quorum) >= position;
+    store.news().until(Topic::Log, || leads().is_none() || is_committed()).await;
     leads().inspect(|()| report_fact(|| Purged { epoch, position }))
 }

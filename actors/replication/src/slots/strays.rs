@@ -11,7 +11,7 @@ use simurgh_store::shard::AllShards;
 
 /// Follows a change of the map.
 pub(super) fn follow(node: &Node, shards: &mut AllShards<'_>, before: Option<&Routes>, now: Option<&Routes>) {
-    node.slots.review_strays(|known| {
+    node.slots().review_strays(|known| {
         let Some(now) = now else { return SlotSet::default() };
         let candidates = match before.filter(|before| before.assignment.group == now.assignment.group) {
             Some(before) => candidates(node, &known, before, now),
@@ -36,7 +36,7 @@ fn candidates(node: &Node, known: &SlotSet, before: &Routes, now: &Routes) -> Sl
     let is_new_epoch = before.group().map(GroupRecord::epoch) != now.group().map(GroupRecord::epoch);
     let mut new = if is_new_epoch { foreign(now) } else { foreign(now).without(&foreign(before)) };
     // A replica may get the keys of a migration before the map that has it. A primary cannot.
-    let own_id = node.group.view().map(|view| view.own_id);
+    let own_id = node.group().view().map(|view| view.own_id);
     if before.group().is_some_and(|group| group.shown_primary() == own_id) {
         new = new.union(&foreign(before).intersection(&hidden(now)));
     }

@@ -66,9 +66,9 @@ impl TargetLink {
 /// Gives the target the function libraries that it lacks, so that calls for the slots go on working. It keeps its own versions.
 async fn send_libraries(node: &Node, socket: &mut NetStream) -> Result<(), LinkError> {
     let is_shared =
-        |name: &str| node.slots.routes().is_some_and(|it| it.assignment.map.libraries.contains_key(name.as_bytes()));
+        |name: &str| node.slots().routes().is_some_and(|it| it.assignment.map.libraries.contains_key(name.as_bytes()));
     let libraries: Vec<_> =
-        node.scripting.libraries().all().map(|it| (it.name.to_string(), it.source.clone())).collect();
+        node.scripting().libraries().all().map(|it| (it.name.to_string(), it.source.clone())).collect();
     for (name, source) in libraries.into_iter().filter(|(name, _)| !is_shared(name)) {
         let command = new_name_of(node, "FUNCTION").unwrap_or(b"FUNCTION");
         let payload = functions::dump([&*source].into_iter());

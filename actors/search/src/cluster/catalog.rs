@@ -39,11 +39,11 @@ fn shared(group: &GroupHandle) -> Option<(GroupId, SharedCatalog)> {
 }
 
 fn patience(node: &Node) -> Duration {
-    Duration::from_millis(order_patience_ms(node.configuration.current().config.group_timeout_ms, true))
+    Duration::from_millis(order_patience_ms(node.configuration().current().config.group_timeout_ms, true))
 }
 
 async fn order(node: &Node, change: MapChange) -> Result<(), String> {
-    match time::timeout(patience(node), node.group.order(Order::Change(vec![change]))).await {
+    match time::timeout(patience(node), node.group().order(Order::Change(vec![change]))).await {
         Ok(Ok(outcome)) => outcome,
         Ok(Err(_)) => Err("This node has not taken up its part in the cluster yet".to_owned()),
         Err(_) => Err("This node waits for its disk. The change may still happen. See GROUP STATUS".to_owned()),
@@ -67,7 +67,7 @@ pub(crate) fn change(client: &mut Client, access: Access, words: OwnedWords) -> 
 
 /// Whether this node's group has the first slot of an index. Every query of the index asks that group, so it knows the last use.
 pub(crate) fn sees_all_uses(node: &Node, definition: &Definition) -> bool {
-    node.slots.routes().is_some_and(|routes| {
+    node.slots().routes().is_some_and(|routes| {
         let slots = slots_of(definition).intersection(&routes.assignment.map.assigned_slots());
         slots.first().is_some_and(|slot| routes.ownership.owns(slot))
     })
@@ -82,7 +82,7 @@ async fn agree(node: &Arc<Node>, access: Option<&Access>, choice: Choice, words:
     let refused = |refusal: String| CommandError::Owned(format!("ERR {refusal}"));
     let mut is_current = false;
     for _ in 0..ATTEMPTS_MAX {
-        let (_, seen) = shared(&node.group).ok_or(CommandError::ClusterDown)?;
+        let (_, seen) = shared(node.group()).ok_or(CommandError::ClusterDown)?;
         let change = match decode_catalog(Catalog::default(), &seen.bytes)?.apply(words) {
             Ok(change) if change.logged.is_some() || is_current => change,
             Err(error) if is_current => return Err(error.into()),
@@ -108,8 +108,8 @@ async fn agree(node: &Arc<Node>, access: Option<&Access>, choice: Choice, words:
                 return Ok(change);
             }
             Err(refusal) if refusal == CATALOG_CONFLICT => {
-                let has_news = || shared(&node.group).is_none_or(|(_, now)| now.id != seen.id);
-                let _ = time::timeout(REST, node.group.until(has_news)).await;
+                let has_news = || shared(node.group()).is_none_or(|(_, now)| now.id != seen.id);
+                let _ = time::timeout(REST, node.group().until(has_news)).await;
             }
             Err(refusal) => return Err(refused(refusal).into()),
         }
@@ -119,9 +119,9 @@ async fn agree(node: &Arc<Node>, access: Option<&Access>, choice: Choice, words:
 
 /// Waits until this node and each primary that is up have this catalog, so that the client's next query finds it on any of them.
 async fn await_catalog(node: &Node, bytes: &[u8]) {
-    let Some(view) = node.group.view() else { return };
+    let Some(view) = node.group().view() else { return };
     let (wanted, groups) = (fingerprint_of(bytes), view.map.iter().flat_map(|map| map.groups.keys().copied()));
-    let is_replaced = || shared(&node.group).is_none_or(|(_, now)| now.bytes != bytes);
+    let is_replaced = || shared(node.group()).is_none_or(|(_, now)| now.bytes != bytes);
     let await_group = async |group| {
         let has_other = async || {
             let reply = ask_primary(node, None, group, ("FT._CATALOG", &[])).await;
@@ -132,7 +132,7 @@ async fn await_catalog(node: &Node, bytes: &[u8]) {
         }
     };
     let spread = async {
-        node.group.until(|| is_replaced() || node.store.indexes.index_set().fingerprint() == wanted).await;
+        node.group().until(|| is_replaced() || node.store().indexes().index_set().fingerprint() == wanted).await;
         join(groups.filter(|group| primary_of(&view, *group).is_some()).map(await_group)).await
     };
     let _ = time::timeout(SPREAD, spread).await;
@@ -140,7 +140,7 @@ async fn await_catalog(node: &Node, bytes: &[u8]) {
 
 /// `FT._CATALOG`: the fingerprint of this node's catalog.
 pub fn fingerprint(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.bulk(client.node.store.indexes.index_set().fingerprint().to_string().as_bytes());
+    client.reply.bulk(client.node.store().indexes().index_set().fingerprint().to_string().as_bytes());
     Ok(())
 }
 
@@ -148,20 +148,20 @@ pub fn fingerprint(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shar
 type Followed = (GroupId, u64, u64);
 
 fn to_follow(node: &Node) -> Option<Followed> {
-    let epoch = node.store.log.progress().led.filter(|_| !node.store.replication.is_replica())?.epoch;
-    node.group.view()?.map.as_ref().map(|map| (map.id, map.catalog.id, epoch))
+    let epoch = node.store().log().progress().led.filter(|_| !node.store().replication().is_replica())?.epoch;
+    node.group().view()?.map.as_ref().map(|map| (map.id, map.catalog.id, epoch))
 }
 
 /// Runs for as long as the node does.
 pub(crate) async fn follow_map(node: Arc<Node>) {
     let mut followed = None;
     loop {
-        node.group.until(|| to_follow(&node).is_some_and(|due| Some(due) != followed)).await;
+        node.group().until(|| to_follow(&node).is_some_and(|due| Some(due) != followed)).await;
         let due = to_follow(&node);
         if follow(&node).await {
             followed = due;
-        } else if node.store.puts_off_changes() {
-            node.store.until_ready_for_changes().await;
+        } else if node.store().puts_off_changes() {
+            node.store().until_ready_for_changes().await;
         } else {
             time::sleep(REST).await;
         }
@@ -170,7 +170,7 @@ pub(crate) async fn follow_map(node: Arc<Node>) {
 
 /// Makes the map's catalog that of this primary. Returns false if that has to wait.
 async fn follow(node: &Node) -> bool {
-    let (Some((_, shared)), indexes) = (shared(&node.group), &node.store.indexes) else { return false };
+    let (Some((_, shared)), indexes) = (shared(node.group()), node.store().indexes()) else { return false };
     let own = encode_catalog(&indexes.index_set().catalog);
     if own == shared.bytes {
         return true;
@@ -186,34 +186,34 @@ async fn follow(node: &Node) -> bool {
             return true;
         }
     };
-    let mut held = node.store.shards.suspend().await;
+    let mut held = node.store().shards().suspend().await;
     if to_follow(node).is_none()
-        || node.store.log.status().refuses
-        || node.store.shutdown.is_asked()
-        || node.store.pause.is_active()
+        || node.store().log().status().refuses
+        || node.store().shutdown().is_asked()
+        || node.store().pause().is_active()
     {
         return false;
     }
     held.send(ShardMessage::SetCatalog(&catalog));
     held.send(ShardMessage::Record(&[b"FT._SETCATALOG", &shared.bytes]));
-    node.group.wake();
+    node.group().wake();
     true
 }
 
 /// Tells the map of this group's flushes. The indexes end once all groups have flushed.
 pub(crate) async fn report_flushes(node: Arc<Node>) {
-    let indexes = &node.store.indexes;
+    let indexes = node.store().indexes();
     loop {
         let changed = indexes.next_index_set_change();
         // `await_catalog` waits for the map or the index set, whichever changes first.
-        node.group.wake();
+        node.group().wake();
         let Some(flushes) = indexes.backlog.unreported_flush() else {
             changed.await;
             continue;
         };
-        if let Some((_, seen)) = shared(&node.group).filter(|_| to_follow(&node).is_some()) {
+        if let Some((_, seen)) = shared(node.group()).filter(|_| to_follow(&node).is_some()) {
             match order(&node, MapChange::NoteFlushed { seen: seen.id }).await {
-                Ok(()) if shared(&node.group).is_some_and(|(_, now)| now.bytes.is_empty()) => {
+                Ok(()) if shared(node.group()).is_some_and(|(_, now)| now.bytes.is_empty()) => {
                     await_catalog(&node, &[]).await
                 }
                 Ok(()) => {}

@@ -20,14 +20,14 @@ pub(crate) struct Claim {
 }
 
 fn state_of(node: &Node) -> (Option<u64>, u64) {
-    (node.slots.routes().map(|routes| routes.version), node.store.replication.epoch())
+    (node.slots().routes().map(|routes| routes.version), node.store().replication().epoch())
 }
 
 impl Claim {
     /// `reads_replica` says that a client has asked this very node, and may read its copy.
     pub fn stake(node: &Node, share: &Share, reads_replica: bool) -> Self {
         let since = state_of(node);
-        let routes = node.slots.routes().filter(|_| reads_replica || !node.store.replication.is_replica());
+        let routes = node.slots().routes().filter(|_| reads_replica || !node.store().replication().is_replica());
         let served = routes.and_then(|routes| {
             let (group, ownership) = (routes.group()?, &routes.ownership);
             let open = |only_imports: bool| -> SlotSet {
@@ -51,7 +51,7 @@ impl Claim {
 
 /// Whether this node is a replica of a cluster that the client may read.
 pub(crate) fn reads_replica(client: &Client) -> bool {
-    client.node.slots.routes().is_some_and(|routes| routing::reads_replica(&client.session, &routes))
+    client.node.slots().routes().is_some_and(|routes| routing::reads_replica(&client.session, &routes))
 }
 
 /// The slots that the keys of an index can have. A prefix with a hash tag has one.
@@ -69,7 +69,7 @@ pub(crate) fn slots_in_hold(client: &Client, definition: &Definition) -> Result<
         return Ok(None);
     }
     let routes =
-        client.node.slots.routes().filter(|it| !it.assignment.is_cluster_down).ok_or(CommandError::ClusterDown)?;
+        client.node.slots().routes().filter(|it| !it.assignment.is_cluster_down).ok_or(CommandError::ClusterDown)?;
     let wanted = slots_of(definition).intersection(&routes.assignment.map.assigned_slots());
     let share = Share { slots: Slots(wanted), side: Side::Owner };
     let claim = Claim::stake(&client.node, &share, reads_replica(client));

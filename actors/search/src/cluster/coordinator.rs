@@ -55,7 +55,7 @@ impl Coordinator {
         let (node, client, mut patience) = (&self.query.node, &self.query.client, Patience::default());
         let (began_ns, mut quota) = (time::monotonic_ns(), Quota::new(self.query.settings.query_bytes_max));
         loop {
-            let index_set = node.store.indexes.index_set();
+            let index_set = node.store().indexes().index_set();
             let request = self.query.parse(&index_set.catalog, quota.bytes())?;
             let limit_ns = request.timeout_ms().map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000));
             let deadline_ns = began_ns.saturating_add(limit_ns).saturating_add(GRACE_NS);
@@ -71,7 +71,7 @@ impl Coordinator {
             if !matches!(failure, Failure::OutOfMemory) || !quota.can_grow() {
                 return Err(failure);
             }
-            let growing = quota.grown(node.store.indexes.coordinators_pool.clone());
+            let growing = quota.grown(node.store().indexes().coordinators_pool.clone());
             quota = while_wanted(client, deadline_ns, growing).await.ok_or_else(timed_out)?;
         }
     }
@@ -108,7 +108,7 @@ impl Coordinator {
 
     fn plan(&self, request: Request, catalog: u64, bytes_max: usize) -> Result<Reading, Failure> {
         let (node, cursor) = (&self.query.node, self.query.cursor.as_ref());
-        let routes = node.slots.routes().ok_or(CommandError::ClusterDown)?;
+        let routes = node.slots().routes().ok_or(CommandError::ClusterDown)?;
         if routes.assignment.is_cluster_down && !request.allows_some_shards() {
             return Err(CommandError::ClusterDown.into());
         }
@@ -179,10 +179,11 @@ impl Coordinator {
     /// While slots move, a replica may have deleted keys before it learns of their new owner. So it leaves its part to the primary.
     fn answers_for(&self, group: GroupId) -> bool {
         let node = &self.query.node;
-        node.slots.routes().filter(|routes| routes.assignment.group == group).is_some_and(|routes| {
+        node.slots().routes().filter(|routes| routes.assignment.group == group).is_some_and(|routes| {
             let is_calm =
                 || routes.assignment.map.running_migrations().next().is_none() && routes.ownership.open.is_empty();
-            !node.store.replication.is_replica() || (self.reads_replica && !routes.assignment.is_behind && is_calm())
+            !node.store().replication().is_replica()
+                || (self.reads_replica && !routes.assignment.is_behind && is_calm())
         })
     }
 

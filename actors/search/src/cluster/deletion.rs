@@ -16,7 +16,7 @@ use simurgh_storage::feed::INDEXED_DATABASE;
 
 /// Deletes the documents of an index in all groups. It begins only if all of them answer.
 pub(super) async fn delete_everywhere(node: &Node, definition: &Definition, choice: Choice) -> Result<(), Failure> {
-    let assigned = node.slots.routes().ok_or(CommandError::ClusterDown)?.assignment.map.assigned_slots();
+    let assigned = node.slots().routes().ok_or(CommandError::ClusterDown)?.assignment.map.assigned_slots();
     let (name, slots) = (definition.name(), slots_of(definition).intersection(&assigned));
     let probe = |group, share: Share| -> Asked<'_, ()> {
         Box::pin(async move {

@@ -96,7 +96,7 @@ impl Errand {
         let served = served.clone();
         match (first, ask_side(ask, target, &served, Side::Target).await) {
             (Brought::Answers(_, mut bodies), Brought::Answers(arrived, more)) => {
-                if !self.is_before_import(&node.group, &served.without(&arrived), target) {
+                if !self.is_before_import(node.group(), &served.without(&arrived), target) {
                     return Brought::Answers(SlotSet::default(), Vec::new());
                 }
                 sometimes!(BothSidesAsked);
@@ -143,7 +143,7 @@ pub(crate) async fn gather<Body: Send>(
     planted!(SilentGroupSkipped, let skips_silent = true);
     let (mut bodies, mut patience, mut is_too_large) = (Vec::new(), Patience::default(), false);
     loop {
-        let routes = node.slots.routes().ok_or(CommandError::ClusterDown)?;
+        let routes = node.slots().routes().ok_or(CommandError::ClusterDown)?;
         let map = &routes.assignment.map;
         // Otherwise a slot that has lost its owner meanwhile is awaited, because the answer would silently lack its keys.
         if skips_silent {
@@ -186,7 +186,7 @@ impl Patience {
     pub async fn pause(&mut self, node: &Node, reason: impl FnOnce() -> String) -> Result<(), Failure> {
         let now_ns = time::monotonic_ns();
         let waited_ms = (now_ns - *self.since_ns.get_or_insert(now_ns)) / 1_000_000;
-        if waited_ms > PATIENCE_TIMEOUTS * node.configuration.current().config.group_timeout_ms {
+        if waited_ms > PATIENCE_TIMEOUTS * node.configuration().current().config.group_timeout_ms {
             return Err(CommandError::Owned(format!("CLUSTERDOWN {}", reason().replace(['\r', '\n'], " "))).into());
         }
         time::sleep(RETRY * (1 + waited_ms.min(1000) as u32 / 100)).await;
@@ -208,12 +208,12 @@ pub(crate) async fn ask_primary(
     group: GroupId,
     request: (&str, &[&[u8]]),
 ) -> Result<Vec<u8>, String> {
-    let current = || node.group.view().and_then(|view| primary_of(&view, group));
+    let current = || node.group().view().and_then(|view| primary_of(&view, group));
     let address = current().ok_or("their group has no primary that answers")?;
     let asking =
         simurgh_replication::outgoing::ask_peer(node, core, (group, &address), request, super::wire::BYTES_MAX);
     let lost = async {
-        node.group.until(|| current().as_ref() != Some(&address)).await;
+        node.group().until(|| current().as_ref() != Some(&address)).await;
         Err("it does not answer".to_owned())
     };
     first_of(asking, lost).await.and_then(|reply| reply).map_err(|reason| format!("{address}: {reason}"))

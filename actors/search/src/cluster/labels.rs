@@ -32,7 +32,7 @@ type Question = (Share, usize, Choice, Option<usize>);
 /// Whether a client's query needs other nodes.
 #[must_use]
 pub fn is_spread(client: &Client) -> bool {
-    !client.session.rules.is_nested && client.node.slots.routes().is_some() && !can_answer_alone(client)
+    !client.session.rules.is_nested && client.node.slots().routes().is_some() && !can_answer_alone(client)
 }
 
 /// A client's query on its way through the groups.
@@ -48,7 +48,7 @@ struct Coordinator {
 impl Coordinator {
     async fn gather(&self, bytes_max: Option<usize>, reduces: bool) -> Result<Vec<Part>, Failure> {
         let node = &self.node;
-        let routes = node.slots.routes().filter(|routes| !routes.assignment.is_cluster_down);
+        let routes = node.slots().routes().filter(|routes| !routes.assignment.is_cluster_down);
         let routes = routes.ok_or(CommandError::ClusterDown)?;
         let (slots, groups) = (routes.assignment.map.assigned_slots(), routes.assignment.map.groups.len());
         let ask = |group, share: Share| -> Asked<'_, Part> {
@@ -76,7 +76,7 @@ impl Coordinator {
             match self.gather((may_reduce || quota.can_grow()).then(|| quota.bytes()), reduces).await {
                 Err(Failure::OutOfMemory) if may_reduce => reduces = std::mem::take(&mut may_reduce),
                 Err(Failure::OutOfMemory) if quota.can_grow() => {
-                    quota = quota.grown(self.node.store.indexes.coordinators_pool.clone()).await;
+                    quota = quota.grown(self.node.store().indexes().coordinators_pool.clone()).await;
                 }
                 // A series that has just moved would count twice.
                 Ok(parts) if reduces && share_a_key(&parts) => reduces = false,
@@ -100,7 +100,7 @@ impl Coordinator {
         if steps < effort::long_steps() {
             return Ok(merge());
         }
-        let turn = self.node.readers.turn(ReadWork::Steps(steps)).await;
+        let turn = self.node.readers().turn(ReadWork::Steps(steps)).await;
         Ok(blocking::compute(move || (merge(), turn).0).await)
     }
 }
@@ -160,13 +160,13 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     }
     check_encryption(&client.session)?;
     let (share, database, choice, offered_bytes): Question = wire::question_of(args)?;
-    let (query, store) = (parse(&args.skip(2))?, client.node.store.clone());
-    if database >= store.layout.databases {
+    let (query, store) = (parse(&args.skip(2))?, client.node.store().clone());
+    if database >= store.layout().databases {
         return Err(CommandError::DatabaseOutOfRange);
     }
     Access::check_peer(client, args, database, false)?;
     choice.adopt(client);
-    let (slots, epoch) = (Claim::stake(&client.node, &share, false).slots, store.replication.epoch());
+    let (slots, epoch) = (Claim::stake(&client.node, &share, false).slots, store.replication().epoch());
     let position = shards.last_position();
     let selection = client.with_context(shards, None, |cx| {
         cx.database = database;

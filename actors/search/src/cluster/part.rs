@@ -113,7 +113,7 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let settings = Settings { query_bytes_max, ..theirs.clone() };
     let words = OwnedWords::new(args.from(2));
     let query = Query::new(client, None, words, settings);
-    let epoch = node.store.replication.epoch();
+    let epoch = node.store().replication().epoch();
     DeferredRead::start(client, async move {
         let run = move |pace: &Pace| {
             let (response, position) =

@@ -36,10 +36,10 @@ struct FailedRead {
 /// Queues the next keys. Returns their weight and the last ticket.
 async fn step(walk: &mut DocumentWalk, store: &Store) -> Result<(usize, u64), FailedRead> {
     let mut listed = Ok(Default::default());
-    let shard = store.layout.shard_of_slot(walk.place.slot);
-    store.shards.ask(&[shard], ShardMessage::ListDocuments(walk, &mut listed)).await;
+    let shard = store.layout().shard_of_slot(walk.place.slot);
+    store.shards().ask(&[shard], ShardMessage::ListDocuments(walk, &mut listed)).await;
     let (wanted, next) = listed.map_err(|error| FailedRead { error, key: None })?;
-    let keys: Vec<Key<'_>> = wanted.iter().map(|key| store.layout.hasher.key(&key.name)).collect();
+    let keys: Vec<Key<'_>> = wanted.iter().map(|key| store.layout().hasher.key(&key.name)).collect();
     let (mut weight, mut ticket) = (0, 0);
     let reader = DocumentReader::Build { members: &walk.members, weight: &mut weight, ticket: &mut ticket };
     if let Err(ReadFailure::Unreadable(place, error)) = read_keys(store, &keys, &walk.fields, reader).await {
@@ -52,7 +52,7 @@ async fn step(walk: &mut DocumentWalk, store: &Store) -> Result<(usize, u64), Fa
 
 /// Goes on to the last key and ends the build, unless all its indexes end first.
 async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Result<(), FailedRead> {
-    let (store, mut ahead_bytes) = (&node.store, 0);
+    let (store, mut ahead_bytes) = (node.store(), 0);
     while walk.place.slot < SLOTS {
         if walk.members.iter().all(|member| member.life.has_ended()) {
             return Ok(());
@@ -63,16 +63,16 @@ async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Res
         }
         ahead_bytes += weight;
         if ahead_bytes > AHEAD_BYTES_MAX {
-            store.indexes.backlog.wait(IndexWait::Ticket(ticket)).await;
+            store.indexes().backlog.wait(IndexWait::Ticket(ticket)).await;
             ahead_bytes = 0;
             await_room(walk, node).await;
         }
-        if store.engine.is_some() {
-            make_room(node, &node.configuration.current());
+        if store.engine().is_some() {
+            make_room(node, &node.configuration().current());
         }
         core::yield_now().await;
     }
-    store.indexes.add_built(&walk.members, walk.position);
+    store.indexes().add_built(&walk.members, walk.position);
     let nanos = time::monotonic_ns() - began_ns;
     for member in walk.members.iter().filter(|_| nanos >= LOGGED_NS) {
         let name = member.definition.name().escape_ascii();
@@ -83,12 +83,12 @@ async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Res
 
 /// Whether more of an index would take the node beyond `maxmemory`.
 fn lacks_room(node: &Node) -> bool {
-    let (store, live) = (&node.store, node.configuration.current());
+    let (store, live) = (node.store(), node.configuration().current());
     let max = live.config.max_memory_bytes as usize;
-    if max == 0 || (store.replication.is_replica() && live.config.replication.ignores_max_memory) {
+    if max == 0 || (store.replication().is_replica() && live.config.replication.ignores_max_memory) {
         return false;
     }
-    if store.engine.is_some() { store.cache_filled_by(max).is_some() } else { store.exceeds_memory(max) }
+    if store.engine().is_some() { store.cache_filled_by(max).is_some() } else { store.exceeds_memory(max) }
 }
 
 /// Evicts as the policy allows. Where that is not enough, the build of a new index or field waits for memory.
@@ -123,8 +123,8 @@ fn report(walk: &DocumentWalk, obstacle: &Obstacle) {
 
 /// Builds these indexes, unless they all end first. A key that cannot be read delays only the indexes that cover it.
 pub(crate) async fn run(node: Arc<Node>, members: Arc<[Member]>) {
-    let (store, began_ns) = (&node.store, time::monotonic_ns());
-    store.shards.suspend().await.send(ShardMessage::FeedIndexes);
+    let (store, began_ns) = (node.store(), time::monotonic_ns());
+    store.shards().suspend().await.send(ShardMessage::FeedIndexes);
     let mut walks = VecDeque::from([DocumentWalk::new(members)]);
     while let Some(mut walk) = walks.pop_front() {
         let Err(failure) = finish(&mut walk, &node, began_ns).await else { continue };
@@ -136,8 +136,8 @@ pub(crate) async fn run(node: Arc<Node>, members: Arc<[Member]>) {
             Some(walk) => walks.push_front(walk),
             None => time::sleep(REST).await,
         }
-        if store.engine.is_some() {
-            make_room(&node, &node.configuration.current());
+        if store.engine().is_some() {
+            make_room(&node, &node.configuration().current());
         }
     }
 }
@@ -145,18 +145,18 @@ pub(crate) async fn run(node: Arc<Node>, members: Arc<[Member]>) {
 /// Queues all keys of one index at once. All shards are held.
 pub(crate) fn run_in_hold(store: &Store, member: &Member, shards: &mut dyn Shards) -> Result<(), LoadError> {
     let mut walk = DocumentWalk::new([member.clone()].into());
-    store.indexes.cover(shards);
+    store.indexes().cover(shards);
     while walk.place.slot < SLOTS {
-        let shard = shards.shard(store.layout.shard_of_slot(walk.place.slot));
+        let shard = shards.shard(store.layout().shard_of_slot(walk.place.slot));
         let (wanted, next) = walk.list(shard)?;
-        let keys = wanted.iter().map(|key| store.layout.hasher.key(&key.name));
+        let keys = wanted.iter().map(|key| store.layout().hasher.key(&key.name));
         let copies = keys.map(|key| read_document(shard.database_mut(INDEXED_DATABASE), &key, &walk.fields));
         let documents: Vec<_> = copies.collect::<Result<_, _>>()?;
         if !documents.is_empty() {
-            store.indexes.add_walked(&walk.members, documents, shard);
+            store.indexes().add_walked(&walk.members, documents, shard);
         }
         walk.place = next;
     }
-    store.indexes.add_built(&walk.members, walk.position);
+    store.indexes().add_built(&walk.members, walk.position);
     Ok(())
 }

@@ -53,12 +53,12 @@ pub(super) struct HintFiles {
 impl HintFiles {
     pub fn of(store: &Store) -> Self {
         Self {
-            disk: store.disk.clone(),
-            indexes: store.indexes.clone(),
-            memory: store.memory.clone(),
-            configuration: store.configuration.clone(),
-            shutdown: store.shutdown.clone(),
-            engine: store.engine.as_ref().map(|engine| engine.figures.clone()),
+            disk: store.disk().clone(),
+            indexes: store.indexes().clone(),
+            memory: store.memory().clone(),
+            configuration: store.configuration().clone(),
+            shutdown: store.shutdown().clone(),
+            engine: store.engine().map(|engine| engine.figures.clone()),
         }
     }
 }

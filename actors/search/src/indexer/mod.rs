@@ -43,13 +43,13 @@ struct Indexer {
 
 /// Starts the actor and its tasks on `thread`. The node's data must be loaded.
 pub fn start_indexer(node: &Arc<Node>, thread: &Core) {
-    let supervisor = &node.store.supervisor;
-    let indexes = &node.store.indexes;
-    let hints = Arc::new(HintFiles::of(&node.store));
+    let supervisor = node.store().supervisor();
+    let indexes = node.store().indexes();
+    let hints = Arc::new(HintFiles::of(node.store()));
     let indexer = Indexer {
         indexes: indexes.clone(),
-        memory: node.store.memory.clone(),
-        configuration: node.configuration.clone(),
+        memory: node.store().memory().clone(),
+        configuration: node.configuration().clone(),
         supervisor: supervisor.clone(),
         hints: hints.clone(),
         start_build: build_starter(node.clone()),
@@ -60,7 +60,7 @@ pub fn start_indexer(node: &Arc<Node>, thread: &Core) {
     thread.spawn(supervisor.actor(services::INDEXER, &indexes.indexer, async { indexer }));
     thread.spawn(supervisor.restarting(services::INDEX_HINTS, hints, hints::keep_saving));
     thread.spawn(supervisor.restarting(services::INDEX_EXPIRY, node.clone(), housekeeping::run));
-    if node.store.layout.hasher.is_for_cluster() {
+    if node.store().layout().hasher.is_for_cluster() {
         thread.spawn(supervisor.restarting(services::CATALOG, node.clone(), catalog::follow_map));
         thread.spawn(supervisor.restarting(services::CATALOG, node.clone(), catalog::report_flushes));
     }
@@ -68,7 +68,7 @@ pub fn start_indexer(node: &Arc<Node>, thread: &Core) {
 
 fn build_starter(node: Arc<Node>) -> StartBuild {
     Box::new(move |members| {
-        core::spawn(node.store.supervisor.task(services::INDEX_BUILD, build::run(node.clone(), members)));
+        core::spawn(node.store().supervisor().task(services::INDEX_BUILD, build::run(node.clone(), members)));
     })
 }
 

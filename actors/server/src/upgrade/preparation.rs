@@ -52,7 +52,7 @@ async fn prepare(
     let service = ["service", &process.installed, process.config_file.as_deref().unwrap_or_default()];
     candidate.send(&service, Some(process.lifeline.as_fd())).await?;
     candidate.send(&running.settings_record(), None).await?;
-    candidate.send(&["hash", &running.node.store.hash_seed().to_string()], None).await?;
+    candidate.send(&["hash", &running.node.store().hash_seed().to_string()], None).await?;
     if running.is_snapshotting() {
         tool.progress("Waiting for the snapshot or rewrite that is under way").await;
     }

@@ -48,35 +48,128 @@ const WIDE_SHARDS: usize = 12;
 
 /// All that loading and saving need. A store knows no client, so the offline tools use one without a node.
 pub struct Store {
-    pub shards: Arc<ShardMailbox>,
-    /// The numbers of shards and databases, and the hash that places keys.
-    pub layout: Layout,
+    pub(crate) shards: Arc<ShardMailbox>,
+    pub(crate) layout: Layout,
     hash_seed: u64,
-    pub memory: Arc<Gauge>,
-    pub log: Arc<Log>,
-    pub replication: Arc<Replication>,
+    pub(crate) memory: Arc<Gauge>,
+    pub(crate) log: Arc<Log>,
+    pub(crate) replication: Arc<Replication>,
     /// `None` once a node has taken it. A store without a node keeps the role of its configuration.
     role_publisher: Option<RolePublisher>,
     /// A GETACK follows every offset below this.
     acks_asked_at: AtomicU64,
     pub(super) replacement: Replacement,
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) engine: Option<StorageEngine>,
+    pub(crate) files: Arc<AofFiles>,
+    pub(crate) snapshots: Snapshots,
+    pub(crate) news: Arc<News>,
+    pub(crate) supervisor: Arc<Supervisor>,
+    pub(crate) loading: LoadProgress,
+    pub(crate) pause: Arc<Pause>,
+    pub(crate) shutdown: Arc<Shutdown>,
+    pub(crate) scripting: Arc<Scripting>,
+    pub(crate) indexes: Arc<Indexes>,
+    pub(crate) configuration: Arc<Configuration>,
+    pub(crate) stats: Arc<Stats>,
+}
+
+/// The parts that other crates use. An actor takes its handles from here when it starts.
+impl Store {
+    #[inline]
+    pub fn shards(&self) -> &Arc<ShardMailbox> {
+        &self.shards
+    }
+
+    /// The numbers of shards and databases, and the hash that places keys.
+    #[inline]
+    pub fn layout(&self) -> &Layout {
+        &self.layout
+    }
+
+    #[inline]
+    pub fn memory(&self) -> &Arc<Gauge> {
+        &self.memory
+    }
+
+    #[inline]
+    pub fn log(&self) -> &Arc<Log> {
+        &self.log
+    }
+
+    #[inline]
+    pub fn replication(&self) -> &Arc<Replication> {
+        &self.replication
+    }
+
     /// The data folder.
-    pub disk: Arc<dyn Disk>,
+    #[inline]
+    pub fn disk(&self) -> &Arc<dyn Disk> {
+        &self.disk
+    }
+
     /// `None` if all data is in memory.
-    pub engine: Option<StorageEngine>,
-    pub files: Arc<AofFiles>,
-    pub snapshots: Snapshots,
-    pub news: Arc<News>,
-    pub supervisor: Arc<Supervisor>,
-    pub loading: LoadProgress,
-    pub pause: Arc<Pause>,
+    #[inline]
+    pub fn engine(&self) -> Option<&StorageEngine> {
+        self.engine.as_ref()
+    }
+
+    #[inline]
+    pub fn files(&self) -> &Arc<AofFiles> {
+        &self.files
+    }
+
+    #[inline]
+    pub fn snapshots(&self) -> &Snapshots {
+        &self.snapshots
+    }
+
+    #[inline]
+    pub fn news(&self) -> &Arc<News> {
+        &self.news
+    }
+
+    #[inline]
+    pub fn supervisor(&self) -> &Arc<Supervisor> {
+        &self.supervisor
+    }
+
+    #[inline]
+    pub fn loading(&self) -> &LoadProgress {
+        &self.loading
+    }
+
+    #[inline]
+    pub fn pause(&self) -> &Arc<Pause> {
+        &self.pause
+    }
+
     /// The request to stop.
-    pub shutdown: Arc<Shutdown>,
+    #[inline]
+    pub fn shutdown(&self) -> &Arc<Shutdown> {
+        &self.shutdown
+    }
+
     /// Function libraries are data too, and old append-only files contain scripts.
-    pub scripting: Arc<Scripting>,
-    pub indexes: Arc<Indexes>,
-    pub configuration: Arc<Configuration>,
-    pub stats: Arc<Stats>,
+    #[inline]
+    pub fn scripting(&self) -> &Arc<Scripting> {
+        &self.scripting
+    }
+
+    #[inline]
+    pub fn indexes(&self) -> &Arc<Indexes> {
+        &self.indexes
+    }
+
+    #[inline]
+    pub fn configuration(&self) -> &Arc<Configuration> {
+        &self.configuration
+    }
+
+    #[inline]
+    pub fn stats(&self) -> &Arc<Stats> {
+        &self.stats
+    }
 }
 
 impl Store {

@@ -87,9 +87,9 @@ impl Connection {
 
 /// Whether every core has a ring, as a move between cores needs. The first call starts them.
 fn has_rings(node: &Arc<Node>) -> bool {
-    node.cores.want_rings(|| {
-        for index in 0..node.process.cores {
-            let stats = node.stats.clone();
+    node.cores().want_rings(|| {
+        for index in 0..node.process().cores {
+            let stats = node.stats().clone();
             node.core(index).spawn(async move {
                 match net::start_ring(false) {
                     Ok(()) => stats.rings.add(1),
@@ -98,7 +98,7 @@ fn has_rings(node: &Arc<Node>) -> bool {
             });
         }
     });
-    node.stats.rings.get() == node.process.cores as u64
+    node.stats().rings.get() == node.process().cores as u64
 }
 
 #[cfg(test)]

@@ -71,7 +71,7 @@ fn narrow_buffer(client: &mut Client) {
 pub(crate) fn trim_sent_output(client: &mut Client) {
     let kept_bytes =
         if client.incoming.is_lent() && !client.pending.is_answer_due() { REPLY_KEPT } else { LISTENER_REPLY_KEPT };
-    if client.reply.capacity() > kept_bytes && !client.node.debug.keeps_reply_buffers.load(Relaxed) {
+    if client.reply.capacity() > kept_bytes && !client.node.debug().keeps_reply_buffers.load(Relaxed) {
         *client.reply.buffer() = Vec::new();
         client.reply.note_progress();
         client.reply.holds.shrink();
@@ -109,7 +109,7 @@ pub(crate) fn take_buffers_back(client: &mut Client) {
         client.reply.publish(&client.shared);
         return client.publish_input();
     }
-    let is_given_back = !client.node.debug.keeps_reply_buffers.load(Relaxed);
+    let is_given_back = !client.node.debug().keeps_reply_buffers.load(Relaxed);
     let are_free = client.reply.is_empty() && is_given_back;
     planted!(MixedReplies, let are_free = true);
     let replies = if are_free { std::mem::take(client.reply.buffer()) } else { Vec::new() };

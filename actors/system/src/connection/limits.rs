@@ -55,9 +55,9 @@ fn may_send_much(node: &Node, client: &Client) -> bool {
         client.reply.publish(&client.shared);
         let of_all = client.live().clients_bytes_max as u64;
         if client.reply.is_stopped() && of_all > 0 && (limit.hard_bytes == 0 || of_all < limit.hard_bytes) {
-            node.clients.note_eviction(shared);
+            node.clients().note_eviction(shared);
         } else {
-            node.clients.note_output_cut(shared);
+            node.clients().note_output_cut(shared);
         }
     }
     !exceeded
@@ -73,7 +73,7 @@ pub(crate) fn check_output(node: &Node, client: &Client) -> bool {
     client.reply.publish(&client.shared);
     client.shared.has_ever_authenticated.store(client.session.has_ever_authenticated(), Relaxed);
     measure(node, client);
-    node.clients.may_stay(client.live(), &client.shared)
+    node.clients().may_stay(client.live(), &client.shared)
 }
 
 /// Memory of a client's buffers.
@@ -115,9 +115,9 @@ fn recount(node: &Node, client: &Client, buffers: u64, max: i64) {
         return;
     }
     let before = shared.counted_memory.swap(memory, Relaxed);
-    let sum = node.clients.memory.fetch_add(memory as i64 - before as i64, Relaxed) + memory as i64 - before as i64;
+    let sum = node.clients().memory.fetch_add(memory as i64 - before as i64, Relaxed) + memory as i64 - before as i64;
     if max > 0 && sum > max {
-        node.clients.evict_clients(max);
+        node.clients().evict_clients(max);
     }
     if let Some(container) = client.live().settings.container
         && memory > before
@@ -133,14 +133,14 @@ fn keep_within_container(node: &Node, client: &Client, container: ContainerMemor
     let input = client.incoming.pending_bytes() + client.incoming.wanted_room() + client.session.transaction_memory();
     let copies = 2 * input as i64;
     let spare = container.spare_bytes() as i64;
-    let Some(allocator) = node.store.memory.allocator.filter(|_| sum + copies > spare) else { return };
+    let Some(allocator) = node.store().memory().allocator.filter(|_| sum + copies > spare) else { return };
     let config = &client.live().config;
     // A cache makes room for the buffers themselves.
     let evicts = config.max_memory_policy != MaxMemoryPolicy::NoEviction && !config.is_max_memory_implied;
     let evicted = if evicts { sum.min(spare) } else { 0 };
     let excess = (allocator.page_bytes)() as i64 + copies - evicted - container.brink_bytes() as i64;
     if excess > 0 {
-        node.clients.evict_clients((sum - excess).max(spare - copies).max(spare / 3));
+        node.clients().evict_clients((sum - excess).max(spare - copies).max(spare / 3));
     }
 }
 
@@ -171,7 +171,7 @@ pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
     if (pending + queued) as u64 <= max || client.session.import.is_some() {
         return true;
     }
-    node.stats.client_query_buffer_limit_disconnections.add(1);
+    node.stats().client_query_buffer_limit_disconnections.add(1);
     let buffer = &client.incoming.buffer;
     let shown = buffer[buffer.len() - pending..][..pending.min(SHOWN)].escape_ascii().to_string();
     let line = line(shared);
@@ -182,8 +182,8 @@ pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
 /// Closes a connection whose peer has left, if its replies still wait for the group after some time. Without a majority they wait
 /// for ever, and such connections would fill `maxclients`.
 pub(super) async fn close_unless_kept(node: Arc<Node>, client: Arc<ClientShared>, (promise, position): (Promise, u64)) {
-    time::sleep(2 * Duration::from_millis(node.configuration.current().config.group_timeout_ms)).await;
-    if node.store.log.kept(promise) < position {
+    time::sleep(2 * Duration::from_millis(node.configuration().current().config.group_timeout_ms)).await;
+    if node.store().log().kept(promise) < position {
         client.kill();
     }
 }

@@ -290,7 +290,7 @@ impl Connection {
 
     /// An upgrade's pause is brief, and the next process reads the socket.
     fn awaits_upgrade(&self) -> bool {
-        self.pause.is_some() && self.node.store.pause.has_fence(WriteFence::Upgrade)
+        self.pause.is_some() && self.node.store().pause().has_fence(WriteFence::Upgrade)
     }
 
     /// The peer has closed its sending side and may still read. It gets the replies so far, but no command waits for it:
@@ -422,7 +422,7 @@ impl Connection {
             }
             match &client.pending.blocked {
                 Some(wait) if !wait.retries => return Executed::All,
-                Some(wait) if wait.is_held_back(&self.node.store.pause) => {
+                Some(wait) if wait.is_held_back(self.node.store().pause()) => {
                     self.wait_for_end_of_pause();
                     return Executed::All;
                 }
@@ -462,9 +462,9 @@ impl Connection {
     fn wait_for_end_of_pause(&mut self) {
         if self.pause.is_none() {
             let node = self.node.clone();
-            let endings = node.store.pause.endings();
+            let endings = node.store().pause().endings();
             self.shared.note_paused(true);
-            self.pause = Some(Box::pin(async move { node.store.pause.ended_since(endings).await }));
+            self.pause = Some(Box::pin(async move { node.store().pause().ended_since(endings).await }));
         }
     }
 }

@@ -21,8 +21,8 @@ impl Connection {
     pub(super) fn move_to(mut self, core: usize, registered: Registered) {
         sometimes!(MovedConnection);
         let node = self.node.clone();
-        node.stats.moved_connections.add((core != self.shared.core()).into());
-        node.clients.move_to(&self.shared, core);
+        node.stats().moved_connections.add((core != self.shared.core()).into());
+        node.clients().move_to(&self.shared, core);
         self.backend.restart();
         (self.rest, self.timeout) = (None, None);
         // Requests may have arrived, and the new task must leave its own waker wherever this one has.

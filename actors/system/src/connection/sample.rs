@@ -118,7 +118,7 @@ impl Connection {
         sample.lap(RequestStage::Send);
         sample.phase = SamplePhase::Replying { end, is_held: client.reply.is_held() };
         if self.out_total >= end {
-            self.node.stats.traces.record(std::mem::take(&mut sample.trace));
+            self.node.stats().traces.record(std::mem::take(&mut sample.trace));
             self.sample = None;
         }
     }

@@ -84,8 +84,8 @@ impl Connection {
                 Poll::Ready(Ok(count)) if count > 0 => {
                     self.out_total += count as u64;
                     self.shared.net_output.store(self.out_total, Relaxed);
-                    self.node.stats.total_net_output_bytes.add(count as u64);
-                    self.node.stats.total_writes_processed.add(1);
+                    self.node.stats().total_net_output_bytes.add(count as u64);
+                    self.node.stats().total_writes_processed.add(1);
                     if count > QUICK_WRITE || !client.reply.is_empty() {
                         self.shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
                     }
@@ -156,11 +156,11 @@ impl Connection {
     #[cold]
     fn poll_again_soon<T>(&mut self, cx: &mut Context<'_>) -> Poll<T> {
         let rest = self.rest.get_or_insert_with(|| {
-            let store = self.node.store.clone();
+            let store = self.node.store().clone();
             if !store.is_congested() {
                 return Box::pin(time::sleep(CONGESTED));
             }
-            Box::pin(async move { store.news.until(Topic::Log, || !store.is_congested()).await })
+            Box::pin(async move { store.news().until(Topic::Log, || !store.is_congested()).await })
         });
         if rest.as_mut().poll(cx).is_ready() {
             self.rest = None;
@@ -175,7 +175,7 @@ impl Connection {
     pub(super) fn poll_throttle(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let pending = &mut self.client.as_mut().expect("the caller has looked").pending;
         let is_blocked = pending.blocked.is_some();
-        pending.throttled.take_if(|wait| is_blocked || wait.is_over(&self.node.store.log.throttle));
+        pending.throttled.take_if(|wait| is_blocked || wait.is_over(&self.node.store().log().throttle));
         if pending.throttled.is_some() { self.poll_again_soon(cx) } else { Poll::Ready(()) }
     }
 
@@ -188,7 +188,8 @@ impl Connection {
         if client.session.close.is_some() {
             return self.poll_discard(cx);
         }
-        let is_congested = self.node.store.is_congested() || client.reply.holds.outruns_group(&self.node.store.log);
+        let is_congested =
+            self.node.store().is_congested() || client.reply.holds.outruns_group(self.node.store().log());
         if is_congested && !self.shared.waits() {
             take_buffers_back(client);
             return self.poll_again_soon(cx);
@@ -223,7 +224,7 @@ impl Connection {
             // While the disk takes no writes, replies may wait for ever, and clients that give up must not pile up.
             Poll::Ready(Ok(0))
                 if (client.reply.waiting() > 0 || Pin::new(&mut self.stream).poll_flush(cx).is_pending())
-                    && !self.node.store.log.status().refuses =>
+                    && !self.node.store().log().status().refuses =>
             {
                 self.at_end = true;
                 Poll::Ready(ConnectionEvent::Resume)
@@ -232,8 +233,8 @@ impl Connection {
             Poll::Ready(Ok(count)) => {
                 (self.has_read, self.turn_bytes) = (true, self.turn_bytes + count);
                 self.has_filled_buffer = client.incoming.buffer.len() == client.incoming.buffer.capacity();
-                self.node.stats.total_net_input_bytes.add(count as u64);
-                self.node.stats.total_reads_processed.add(1);
+                self.node.stats().total_net_input_bytes.add(count as u64);
+                self.node.stats().total_reads_processed.add(1);
                 // Only this connection writes the counter.
                 let total = self.shared.net_input.load(Relaxed) + count as u64;
                 self.shared.net_input.store(total, Relaxed);

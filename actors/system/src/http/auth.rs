@@ -38,13 +38,13 @@ pub(super) fn authorize_console(
 fn admit(node: &Node, request: &HttpRequest, user: &AclUser, command: Option<Command>) -> Result<(), HttpResponse> {
     if let Some(denied) = command.filter(|&command| !user.allows_command(command)) {
         let name = denied.spec().name;
-        node.stats.acl_access_denied_cmd.add(1);
+        node.stats().acl_access_denied_cmd.add(1);
         record_denial(node, request, "command", name, user.name());
         return Err(HttpResponse::text(403, format_args!("This page needs a user with the permission +{name}")));
     }
     let now_ns = time::monotonic_ns();
     user.limits.check_rates(now_ns).map_err(|error| {
-        node.stats.acl_limit_refusals.add(1);
+        node.stats().acl_limit_refusals.add(1);
         HttpResponse::text(429, error)
     })?;
     user.limits.charge(0, now_ns);
@@ -63,14 +63,14 @@ fn authenticate(
     way: Way,
     offered: Option<Option<(Vec<u8>, Secret)>>,
 ) -> Option<Arc<AclUser>> {
-    let live = node.configuration.current();
+    let live = node.configuration().current();
     let admission = admission(&live, request.peer.coming_by(way));
     let Some(credentials) = offered else { return admission.user().cloned() };
     let (name, password) = credentials?;
     let users = &live.settings.users;
     let user = users.authenticate(&name, &password).filter(|user| admission.allows_login_as(user));
     if user.is_none() {
-        node.stats.acl_access_denied_auth.add(1);
+        node.stats().acl_access_denied_auth.add(1);
         record_denial(node, request, "auth", "HTTP", logged_name(users, &name, &password));
     }
     user.cloned()

@@ -26,7 +26,7 @@ pub(super) async fn serve(
     address: PeerAddress,
     is_tls: bool,
 ) -> io::Result<()> {
-    let patience = Duration::from_secs(server.node.configuration.current().settings.number(ConfigKey::HttpTimeout));
+    let patience = Duration::from_secs(server.node.configuration().current().settings.number(ConfigKey::HttpTimeout));
     let idle = &server.idle;
     let mut request_wait = patience.min(OPENING_MAX);
     let (mut stream, peer) = within(request_wait, idle.wait(open(&server.node, stream, address, is_tls))).await?;
@@ -62,7 +62,7 @@ async fn open(
 ) -> io::Result<(NetStream, Arc<HttpPeer>)> {
     stream.set_nodelay(true)?;
     let (stream, certificate) = if is_tls {
-        let secured = node.tls.current()?.accept(stream, &address.remote).await;
+        let secured = node.tls().current()?.accept(stream, &address.remote).await;
         secured
             .inspect_err(|error| record_rejection(node, &address.remote, &format!("TLS handshake failed: {error}")))?
     } else {

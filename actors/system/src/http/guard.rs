@@ -15,11 +15,11 @@ const UNKNOWN_HOST: &str =
 const CROSS_SITE: &str = "Requests from other websites are refused";
 
 pub(super) fn check(node: &Node, request: &HttpRequest, way: Way) -> Result<(), HttpResponse> {
-    let (live, remote) = (node.configuration.current(), &request.peer.address.remote);
+    let (live, remote) = (node.configuration().current(), &request.peer.address.remote);
     let host = request.header("host").unwrap_or_default();
     if let Admission::Refused(reason) = admission(&live, request.peer.coming_by(way)) {
         Err(reject(node, remote, 403, reason))
-    } else if !is_own_host(host, &own_names(&node.group, &live.settings)) {
+    } else if !is_own_host(host, &own_names(node.group(), &live.settings)) {
         Err(reject(node, remote, 421, UNKNOWN_HOST))
     } else if is_cross_site(request, host) {
         Err(reject(node, remote, 403, CROSS_SITE))
@@ -63,9 +63,9 @@ pub(super) fn reject(node: &Node, remote: &Address, status: u16, reason: &str) -
 }
 
 pub(super) fn record_rejection(node: &Node, remote: &Address, reason: &str) {
-    node.stats.http_rejections.add(1);
+    node.stats().http_rejections.add(1);
     tracing::debug!("refused HTTP from {remote}: {reason}");
-    if let Some(trail) = &node.audit {
+    if let Some(trail) = node.audit() {
         trail.record(AuditLine::rejected(remote, reason).text("protocol", "http"));
     }
 }

@@ -16,7 +16,7 @@ const RETRY: Duration = Duration::from_millis(50);
 const DISPLACED: &str = "This idle connection made room for a new one; raise http-maxclients";
 
 pub(super) async fn accept_all((server, listener): (Arc<HttpServer>, Arc<Listener>)) {
-    let is_tls = server.node.configuration.current().settings.on(ConfigKey::HttpTls);
+    let is_tls = server.node.configuration().current().settings.on(ConfigKey::HttpTls);
     if let Ok(address) = listener.local_address() {
         tracing::info!("serving {}://{address}/", if is_tls { "https" } else { "http" });
     }

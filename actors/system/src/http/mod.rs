@@ -53,7 +53,7 @@ pub(crate) fn start(node: &Arc<Node>, accepting: &Core, listeners: Vec<Listener>
     if listeners.is_empty() {
         return Ok(None);
     }
-    let seats = Semaphore::new(node.configuration.current().settings.number(ConfigKey::HttpMaxClients));
+    let seats = Semaphore::new(node.configuration().current().settings.number(ConfigKey::HttpMaxClients));
     let console_seats = Semaphore::new(seats.available_permits() / 2);
     let server = Arc::new(HttpServer {
         node: node.clone(),
@@ -64,8 +64,8 @@ pub(crate) fn start(node: &Arc<Node>, accepting: &Core, listeners: Vec<Listener>
         history: console::History::default(),
     });
     let core = Core::start("http", 0)?;
-    let supervisor = &node.store.supervisor;
-    if node.configuration.current().config.http_console != ConsoleAccess::Nobody {
+    let supervisor = node.store().supervisor();
+    if node.configuration().current().config.http_console != ConsoleAccess::Nobody {
         core.spawn(supervisor.restarting(services::CONSOLE_HISTORY, server.clone(), console::record_history));
     }
     for listener in listeners {

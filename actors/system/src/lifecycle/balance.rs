@@ -76,7 +76,7 @@ impl Balancer {
     /// Called at each tick of the timer.
     pub fn tick(&mut self, node: &Node, cores: &[Core]) {
         // A socket's bytes in one ring can only move to another ring. `io-backend auto` uses none unless all cores have one.
-        let are_alike = node.cores.are_rings_wanted() || [0, cores.len() as u64].contains(&node.stats.rings.get());
+        let are_alike = node.cores().are_rings_wanted() || [0, cores.len() as u64].contains(&node.stats().rings.get());
         if cores.len() < 2 || !are_alike || time::monotonic_ns() - self.at_ns < ROUND_NS {
             return;
         }
@@ -84,14 +84,14 @@ impl Balancer {
         let mut loads = self.measure(cores);
         if sim_hooks::is_on() {
             let drawn = random::entropy_u64();
-            node.store.log.tell(LogEvent::ProcessorsShort(drawn >> 62 == 0));
+            node.store().log().tell(LogEvent::ProcessorsShort(drawn >> 62 == 0));
             return move_any(node, cores.len(), drawn as usize);
         }
         let in_use = self.gathering.cores_in_use(cores, round_ns);
-        node.store.log.tell(LogEvent::ProcessorsShort(self.gathering.is_short_of_processors));
+        node.store().log().tell(LogEvent::ProcessorsShort(self.gathering.is_short_of_processors));
         // An operator who has chosen a number of threads gets all of them.
-        if node.configuration.current().config.threads == 0 {
-            node.cores.use_first(in_use);
+        if node.configuration().current().config.threads == 0 {
+            node.cores().use_first(in_use);
             if loads.iter().skip(in_use).any(|load| *load >= STRAY_LOAD) {
                 gather(node, in_use, cores.len());
             }
@@ -101,7 +101,7 @@ impl Balancer {
         if pairs.is_empty() {
             return;
         }
-        let mut clients = node.clients.all();
+        let mut clients = node.clients().all();
         clients.retain(|client| !client.is_link());
         let Some(before) = watched else {
             self.watched = Some(clients.iter().map(|client| (client.id, work_of(client))).collect());
@@ -129,7 +129,7 @@ impl Balancer {
 /// Moves the connections that were active in the last round to the first `in_use` cores.
 fn gather(node: &Node, in_use: usize, cores: usize) {
     let since_ms = time::wall_ms() - (ROUND_NS / 1_000_000) as i64;
-    let mut clients = node.clients.all();
+    let mut clients = node.clients().all();
     clients.retain(|it| it.core() >= in_use && !it.is_link() && it.last_interaction_ms.load(Relaxed) >= since_ms);
     clients.truncate(MOVES_MAX * (cores - in_use));
     for (client, core) in clients.iter().zip((0..in_use).cycle()) {
@@ -139,7 +139,7 @@ fn gather(node: &Node, in_use: usize, cores: usize) {
 
 /// Simulated cores have no load, so there any connection may be asked to move in any state.
 fn move_any(node: &Node, cores: usize, drawn: usize) {
-    let clients = node.clients.all();
+    let clients = node.clients().all();
     if let Some(client) = clients.get(drawn % clients.len().max(1)).filter(|client| !client.is_link()) {
         client.inbox.send(ConnectionMessage::Move((client.core() + 1) % cores));
     }

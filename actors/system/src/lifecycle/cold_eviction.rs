@@ -23,22 +23,22 @@ const MARGIN_SHARE: u64 = 32;
 
 /// Makes a round of eviction if the data is too large, and notes whether writes must be refused.
 pub(super) async fn keep_size(node: &Arc<Node>, engine: &StorageEngine) -> Result<(), LoadError> {
-    let live = node.configuration.current();
+    let live = node.configuration().current();
     if !engine.review_size(&live.config) {
         return Ok(());
     }
     // Eviction may help as soon as a pause ends or a replica is promoted.
-    if is_eviction_off(&node.store.shards.context, &live) {
+    if is_eviction_off(&node.store().shards().context, &live) {
         engine.trust_eviction();
         return Ok(());
     }
-    node.store.idleness().note_work();
+    node.store().idleness().note_work();
     engine.begin_eviction();
     let policy = live.config.max_memory_policy;
     let mut round = EvictionRound { node, engine, live: &live, policy, left_bytes: 0, keys: 0 };
     let outcome = round.run().await;
     engine.end_eviction(&live.config, round.keys == 0 && round.may_evict());
-    node.store.news.announce(Topic::Engine);
+    node.store().news().announce(Topic::Engine);
     outcome
 }
 
@@ -58,7 +58,7 @@ impl EvictionRound<'_> {
         let Some(bytes) = self.measure().await.filter(|bytes| *bytes > max) else { return Ok(()) };
         self.left_bytes = bytes - max + max / MARGIN_SHARE;
         // The index of due keys cannot tell, because it also lists hashes with expiring fields.
-        if self.policy.is_volatile() && !self.node.store.shards.suspend().await.survey().has_expiring_keys {
+        if self.policy.is_volatile() && !self.node.store().shards().suspend().await.survey().has_expiring_keys {
             return Ok(());
         }
         if self.policy != MaxMemoryPolicy::VolatileTtl {
@@ -73,8 +73,8 @@ impl EvictionRound<'_> {
 
     /// The size of the data with all changes so far, which only a checkpoint tells. `None` while checkpoints fail.
     async fn measure(&self) -> Option<u64> {
-        let store = &self.node.store;
-        let is_outdated = self.engine.tier.backlog().keys > 0 || store.snapshots.status().checkpoint.is_some();
+        let store = self.node.store();
+        let is_outdated = self.engine.tier.backlog().keys > 0 || store.snapshots().status().checkpoint.is_some();
         if self.engine.is_failing() || (is_outdated && !store.checkpoint_if_allowed().await) {
             return None;
         }
@@ -82,7 +82,7 @@ impl EvictionRound<'_> {
     }
 
     fn may_evict(&self) -> bool {
-        may_evict_cold(&self.node.store.shards.context, self.live)
+        may_evict_cold(&self.node.store().shards().context, self.live)
     }
 
     fn goes_on(&self) -> bool {
@@ -124,10 +124,10 @@ impl EvictionRound<'_> {
 
     /// Evicts the share of the keys that `maxmemory-samples` gives. Evicts none if the policy allows fewer than `candidates_min`.
     async fn evict_among(&mut self, space: u64, sample: &[SampledKey], candidates_min: usize) -> Result<(), LoadError> {
-        let store = &self.node.store;
-        let mut eviction = ColdEviction::new(&store.shards.context, self.live, space, sample);
-        store.shards.ask(&eviction.places.shards(), ShardMessage::RankCold(&mut eviction)).await;
-        let victims = eviction.choose_victims(&store.layout, candidates_min, self.left_bytes);
+        let store = self.node.store();
+        let mut eviction = ColdEviction::new(&store.shards().context, self.live, space, sample);
+        store.shards().ask(&eviction.places.shards(), ShardMessage::RankCold(&mut eviction)).await;
+        let victims = eviction.choose_victims(store.layout(), candidates_min, self.left_bytes);
         let outcome =
             fetch_for_removal(self.node, self.engine, space, &victims, ShardMessage::EvictCold(&mut eviction), || true)
                 .await;

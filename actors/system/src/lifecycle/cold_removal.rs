@@ -23,15 +23,15 @@ pub(super) async fn fetch_for_removal(
 ) -> Result<bool, LoadError> {
     let wanted: Vec<WantedKey<'_>> =
         names.iter().map(|name| WantedKey { home: KeyHome::Space(space), key: name.key(), need: Need::Head }).collect();
-    let (unread, failures) = fetch_small(&node.store, engine, &wanted, Some(&mut remove)).await;
+    let (unread, failures) = fetch_small(node.store(), engine, &wanted, Some(&mut remove)).await;
     pass_damage(failures)?;
-    make_room(node, &node.configuration.current());
+    make_room(node, &node.configuration().current());
     for place in unread {
         if !goes_on() {
             return Ok(false);
         }
-        pass_damage(fetch_one(&node.store, engine, &wanted[place], &mut remove).await)?;
-        make_room(node, &node.configuration.current());
+        pass_damage(fetch_one(node.store(), engine, &wanted[place], &mut remove).await)?;
+        make_room(node, &node.configuration().current());
     }
     Ok(true)
 }

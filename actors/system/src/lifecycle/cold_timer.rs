@@ -21,29 +21,29 @@ const TICK: Duration = Duration::from_millis(100);
 const REST: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(node: Arc<Node>) {
-    let Some(engine) = &node.store.engine else { return };
+    let Some(engine) = node.store().engine() else { return };
     let (mut quotas, mut sweeper) = (StoredQuotas::new(engine), LeftoverSweeper::default());
     loop {
-        node.store.idleness().pause(TICK).await;
+        node.store().idleness().pause(TICK).await;
         // DEBUG changes limits too, without CONFIG SET.
-        engine.follow(&node.configuration.current().config);
-        if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
-            if let Err(error) = quotas.advance(&node.store, engine).await {
+        engine.follow(&node.configuration().current().config);
+        if !node.store().shutdown().is_asked() && !node.debug().cron_paused.load(Relaxed) {
+            if let Err(error) = quotas.advance(node.store(), engine).await {
                 tracing::warn!("Cold keys cannot be counted for the limits of users for now: {error}");
                 time::sleep(REST).await;
             }
-            sweeper.advance(&node.store, engine).await;
+            sweeper.advance(node.store(), engine).await;
             let outcome = expire(&node, engine).await.and(keep_size(&node, engine).await);
             if engine.is_full() {
                 // A checkpoint stops waiting for its commit once writes need it.
-                node.store.news.announce(Topic::Log);
+                node.store().news().announce(Topic::Log);
             }
             if let Err(error) = outcome {
                 tracing::warn!("Cold keys cannot be expired or evicted for now: {error}");
                 time::sleep(REST).await;
             }
             if quotas.is_counting() || sweeper.is_sweeping() || expires_soon(&node, engine) {
-                node.store.idleness().note_work();
+                node.store().idleness().note_work();
             }
         }
     }
@@ -55,11 +55,11 @@ fn expires_soon(node: &Node, engine: &StorageEngine) -> bool {
 }
 
 fn may_expire(node: &Node, engine: &StorageEngine) -> bool {
-    let (store, live) = (&node.store, node.configuration.current());
-    let is_serving = !store.loading.is_loading() && !store.shutdown.is_asked();
+    let (store, live) = (node.store(), node.configuration().current());
+    let is_serving = !store.loading().is_loading() && !store.shutdown().is_asked();
     is_serving
-        && expiry::is_allowed(&store.shards.context)
-        && !store.replication.is_replica()
+        && expiry::is_allowed(&store.shards().context)
+        && !store.replication().is_replica()
         && !engine.is_behind(&live.config)
 }
 

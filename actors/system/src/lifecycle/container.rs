@@ -35,18 +35,20 @@ impl ContainerWatch {
             return;
         }
         self.due_second = second + LOOK_SECONDS;
-        let live = node.configuration.current();
+        let live = node.configuration().current();
         let container = container_memory(&live.config);
         let limit_of = |container: Option<ContainerMemory>| container.map(|container| container.limit_bytes);
         if limit_of(container) == limit_of(live.settings.container) {
             return;
         }
-        let _alone = node.configuration.changing.lock();
-        let mut settings = node.configuration.current().settings.clone();
+        let _alone = node.configuration().changing.lock();
+        let mut settings = node.configuration().current().settings.clone();
         settings.container = container;
         let bytes = settings.config().max_memory_bytes;
         tracing::info!("the container's limit of memory has changed, so the maxmemory in force is {bytes}");
-        node.configuration.replace(settings);
-        node.store.log.tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(&node.configuration.current().config)));
+        node.configuration().replace(settings);
+        node.store()
+            .log()
+            .tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(&node.configuration().current().config)));
     }
 }

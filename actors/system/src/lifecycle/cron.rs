@@ -42,8 +42,8 @@ pub(super) async fn run(node: Arc<Node>) {
 }
 
 async fn round(node: &Arc<Node>, state: &mut CronState) {
-    let hz = u64::from(node.configuration.current().config.hz.max(1));
-    let idleness = node.store.idleness();
+    let hz = u64::from(node.configuration().current().config.hz.max(1));
+    let idleness = node.store().idleness();
     idleness.pause(Duration::from_micros(1_000_000 / hz)).await;
     idleness.note_round();
     if has_work_without_requests(node) {
@@ -52,62 +52,62 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
     let began_ns = time::monotonic_ns();
     let is_new_second = std::mem::replace(&mut state.second, began_ns / 1_000_000_000) != state.second;
     state.rounds += 1;
-    node.stats.cron_rounds.fetch_add(1, Relaxed);
-    if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
+    node.stats().cron_rounds.fetch_add(1, Relaxed);
+    if !node.store().shutdown().is_asked() && !node.debug().cron_paused.load(Relaxed) {
         sample(node);
         state.page_size.choose(node);
-        if let Some(cores) = node.cores.get() {
-            let busy_poll = Duration::from_micros(node.configuration.current().config.busy_poll_microseconds);
+        if let Some(cores) = node.cores().get() {
+            let busy_poll = Duration::from_micros(node.configuration().current().config.busy_poll_microseconds);
             cores.iter().for_each(|core| core.set_busy_poll(busy_poll));
             state.balancer.tick(node, cores);
         }
         sample_memory(node, is_new_second, &mut state.sampled_memory);
         import::end_if_abandoned(node).await;
-        let shards = &node.store.shards;
+        let shards = node.store().shards();
         expiry::round(shards, &mut state.local_expiry_cursor).await;
         keep_room(node).await;
-        let counted = (state.rounds % node.store.layout.shards as u64) as usize;
+        let counted = (state.rounds % node.store().layout().shards as u64) as usize;
         shards.tell(counted, ShardMessage::RenewFigures, Effort::steps(1)).await;
-        if !node.store.loading.is_loading() {
+        if !node.store().loading().is_loading() {
             state.prefix_count.advance(shards).await;
         }
-        node.clients.enforce_limits(&node.configuration.current());
-        if node.observers.tracking.is_active() {
-            node.observers.shrink_table(&node.configuration.current().config, b"", NO_CLIENT);
+        node.clients().enforce_limits(&node.configuration().current());
+        if node.observers().tracking.is_active() {
+            node.observers().shrink_table(&node.configuration().current().config, b"", NO_CLIENT);
         }
-        if is_new_second || node.store.memory.holes.are_too_many() {
+        if is_new_second || node.store().memory().holes.are_too_many() {
             defrag::begin_if_due(shards);
         }
         if is_new_second {
             expiry::round_of_producers(shards).await;
             close_idle(node);
-            if node.store.log.status().refuses {
-                node.clients.close_migrations();
+            if node.store().log().status().refuses {
+                node.clients().close_migrations();
             }
             state.container.look(node, state.second);
             tidy_scripting(node);
-            node.migration_sockets.close_unused();
+            node.migration_sockets().close_unused();
         }
     }
-    node.stats.cron_ns.add(time::monotonic_ns() - began_ns);
+    node.stats().cron_ns.add(time::monotonic_ns() - began_ns);
 }
 
 /// Expiry speaks for itself, because only the shards know when it is due.
 fn has_work_without_requests(node: &Node) -> bool {
-    let (store, live) = (&node.store, node.configuration.current());
-    store.loading.is_loading()
-        || store.pause.is_active()
-        || ((store.log.has_backlog() || store.replication.is_replica()) && !store.log.status().is_in_group)
+    let (store, live) = (node.store(), node.configuration().current());
+    store.loading().is_loading()
+        || store.pause().is_active()
+        || ((store.log().has_backlog() || store.replication().is_replica()) && !store.log().status().is_in_group)
         || store.is_engine_behind()
-        || store.snapshots.status().checkpoint.is_some()
+        || store.snapshots().status().checkpoint.is_some()
         || (!live.prefixes.is_empty() && !live.are_prefixes_counted.load(Relaxed))
-        || (1..store.memory.used() as u64).contains(&live.config.max_memory_bytes)
+        || (1..store.memory().used() as u64).contains(&live.config.max_memory_bytes)
 }
 
 /// Samples the rates and peaks for INFO.
 fn sample(node: &Node) {
-    let (stats, turns) = (&node.stats, node.stats.turns_so_far());
-    node.stats.samples.take(Sample {
+    let (stats, turns) = (node.stats(), node.stats().turns_so_far());
+    node.stats().samples.take(Sample {
         at_ms: (time::monotonic_ns() / 1_000_000) as i64,
         commands: stats.total_commands_processed.get(),
         input: stats.total_net_input_bytes.get(),
@@ -121,22 +121,23 @@ fn sample(node: &Node) {
 /// Notes the peak of memory. Asking the allocator costs as much as a hundred requests, so it happens once a second, and in
 /// between only while the keyspace grows.
 fn sample_memory(node: &Node, is_due: bool, last_estimate: &mut usize) {
-    let (gauge, estimate) = (&node.store.memory, node.store.memory.used());
+    let (gauge, estimate) = (node.store().memory(), node.store().memory().used());
     if (is_due || estimate > *last_estimate + *last_estimate / 32)
         && let Some(bytes) = gauge.allocated_bytes()
     {
-        node.stats
+        node.stats()
             .samples
-            .note_memory(bytes.saturating_sub(node.stats.commands.histogram_bytes()), time::wall_ms() / 1000);
+            .note_memory(bytes.saturating_sub(node.stats().commands.histogram_bytes()), time::wall_ms() / 1000);
         *last_estimate = estimate;
     }
 }
 
 /// Each core has engines of its own.
 fn tidy_scripting(node: &Arc<Node>) {
-    for core in node.cores.get().into_iter().flat_map(|cores| cores.iter()).filter(|_| node.scripting.engines.has_any())
+    for core in
+        node.cores().get().into_iter().flat_map(|cores| cores.iter()).filter(|_| node.scripting().engines.has_any())
     {
         let node = node.clone();
-        core.spawn(async move { tidy_engines(&node.scripting) });
+        core.spawn(async move { tidy_engines(node.scripting()) });
     }
 }

@@ -16,14 +16,14 @@ const READING: Duration = Duration::from_millis(20);
 
 /// The timer calls this once a second.
 pub(super) fn close_idle(node: &Arc<Node>) {
-    let timeout_ms = i64::from(node.configuration.current().config.timeout_seconds) * 1000;
+    let timeout_ms = i64::from(node.configuration().current().config.timeout_seconds) * 1000;
     if timeout_ms == 0 {
         return;
     }
     let now_ms = time::wall_ms();
     let since_ms = now_ms - timeout_ms;
     let mut by_core: BTreeMap<usize, Vec<Arc<ClientShared>>> = BTreeMap::new();
-    for client in node.clients.all() {
+    for client in node.clients().all() {
         if client.awaits_server.load(Relaxed) {
             client.last_interaction_ms.store(now_ms, Relaxed);
         }
@@ -47,10 +47,10 @@ fn is_idle(client: &ClientShared, since_ms: i64) -> bool {
 async fn close_after_reading(node: Arc<Node>, mut candidates: Vec<Arc<ClientShared>>, since_ms: i64) {
     loop {
         // No socket is read while the disk or a snapshot lags.
-        let was_congested = node.store.is_congested();
+        let was_congested = node.store().is_congested();
         time::sleep(READING).await;
         core::yield_now().await;
-        if was_congested || node.store.is_congested() {
+        if was_congested || node.store().is_congested() {
             return;
         }
         let before = candidates.len();

@@ -106,8 +106,8 @@ pub fn start_node_with<'a>(
             None => listen().map(|()| None)?,
         };
         on_listening();
-        let (store, started_s) = (&starting.node.store, starting.node.process.started_ms / 1000);
-        store.snapshots.count_from(started_s, started_s);
+        let (store, started_s) = (starting.node.store(), starting.node.process().started_ms / 1000);
+        store.snapshots().count_from(started_s, started_s);
         let aof = load_at_start(store, &starting.config).await?;
         if let Some(group) = group {
             group.note_loaded(&starting.node).await?;

@@ -33,8 +33,8 @@ pub(super) struct PageSize {
 impl PageSize {
     /// Applies to the memory that is first touched from now on.
     pub fn choose(&mut self, node: &Node) {
-        let Some(allocator) = node.store.memory.allocator else { return };
-        let is_forbidden = forbids_huge_pages(&node.configuration.current().settings);
+        let Some(allocator) = node.store().memory().allocator else { return };
+        let is_forbidden = forbids_huge_pages(&node.configuration().current().settings);
         if !is_forbidden && self.is_large_and_dense((allocator.page_bytes)(), || process::anonymous_bytes() as usize) {
             self.small_pages = None;
         } else {

@@ -47,13 +47,13 @@ impl StartingNode {
     ) -> Result<Self, StartError> {
         let NodeOptions { settings, config_file, disk, configure_log, allocator, .. } = options;
         let mut config = settings.config();
-        config.shards = earlier.map_or(config.shards, |earlier| earlier.layout.shards as u32);
+        config.shards = earlier.map_or(config.shards, |earlier| earlier.layout().shards as u32);
         let core_count = core_count(&config);
         let tls = LoadedTls::load(&settings).map_err(StartError::Tls)?;
         last_guard::record(&settings);
         let mut store = Store::new(settings, &config, disk, allocator, core_count).map_err(StartError::Thread)?;
-        let audit =
-            AuditTrail::start(&store.configuration.current().settings, &store.supervisor).map_err(StartError::Audit)?;
+        let audit = AuditTrail::start(&store.configuration().current().settings, store.supervisor())
+            .map_err(StartError::Audit)?;
         if let Some(earlier) = earlier {
             store.set_hash_seed(earlier.hash_seed());
         }
@@ -61,7 +61,7 @@ impl StartingNode {
         let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
         let process = NodeProcess { run_id, started_ms, cores: core_count, config_file, configure_log };
         let node = Node::new(store, process, audit, simurgh_replication::role::new_owner);
-        node.store.memory.measure_startup();
+        node.store().memory().measure_startup();
         let start = |name, index| Core::start(name, index).map_err(StartError::Thread);
         let cores = Arc::new((0..core_count).map(|index| start("core", index)).collect::<Result<Vec<_>, _>>()?);
         for core in cores.iter() {
@@ -78,24 +78,24 @@ impl StartingNode {
         }
         pin_cores(&cores, &config);
         let listeners = start("listen", 0)?;
-        node.cores.note_started(cores.clone());
+        node.cores().note_started(cores.clone());
         // This is the only call of `set`, so it cannot fail.
-        let _ = node.stats.turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
-        node.tls.replace(tls);
-        let supervisor = &node.store.supervisor;
+        let _ = node.stats().turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
+        node.tls().replace(tls);
+        let supervisor = node.store().supervisor();
         listeners.spawn(supervisor.clone().run());
-        let watch = |node: Arc<Node>| async move { node.tls.watch_files(&node.configuration).await };
+        let watch = |node: Arc<Node>| async move { node.tls().watch_files(node.configuration()).await };
         listeners.spawn(supervisor.restarting(services::TLS_WATCH, node.clone(), watch));
         crate::sampling::start(&node, &listeners)?;
         let (log_core, snapshot_core, index_core) = (start("log", 0)?, start("snapshot", 0)?, start("index", 0)?);
         let engine_cores =
-            if node.store.engine.is_some() { vec![start("engine", 0)?, start("engine", 1)?] } else { Vec::new() };
+            if node.store().engine().is_some() { vec![start("engine", 0)?, start("engine", 1)?] } else { Vec::new() };
         Ok(Self { node, config, cores, listeners, http_core: None, log_core, snapshot_core, index_core, engine_cores })
     }
 
     /// Serves HTTP, and starts the timer and the listeners of `sockets`.
     pub fn listen(&mut self, sockets: Vec<Listener>) -> Result<(), StartError> {
-        let http_sockets = bind_http(&self.node.configuration.current().settings)?;
+        let http_sockets = bind_http(&self.node.configuration().current().settings)?;
         close_unused()?;
         for address in sockets.iter().filter_map(|socket| socket.local_address().ok()) {
             match address {
@@ -107,13 +107,13 @@ impl StartingNode {
             }
         }
         self.http_core = crate::http::start(&self.node, &self.listeners, http_sockets).map_err(StartError::Thread)?;
-        let (node, supervisor) = (&self.node, &self.node.store.supervisor);
-        self.listeners.spawn(supervisor.task(services::SOCKETS, serve_sockets(node.clone(), node.listening.begin())));
+        let (node, supervisor) = (&self.node, self.node.store().supervisor());
+        self.listeners.spawn(supervisor.task(services::SOCKETS, serve_sockets(node.clone(), node.listening().begin())));
         self.listeners.spawn(supervisor.restarting(services::TIMER, node.clone(), cron::run));
         // The timer's first step chooses the size of pages. No huge page may come before it.
         let small_pages = SmallPages::begin();
         self.listeners.spawn(async move { drop(small_pages) });
-        node.listening.add(sockets);
+        node.listening().add(sockets);
         Ok(())
     }
 
@@ -121,16 +121,16 @@ impl StartingNode {
     pub fn run(self, (file, sealer): (Option<LogFile>, Sealer), lock: DirectoryLock) -> Running {
         let Self { node, config, cores, listeners, http_core, log_core, snapshot_core, index_core, engine_cores } =
             self;
-        log_host::start_writer(&node.store, &config, (file, sealer), &log_core, &cores);
+        log_host::start_writer(node.store(), &config, (file, sealer), &log_core, &cores);
         if let [checkpoint_core, timer_core] = &engine_cores[..] {
-            checkpointer::start(&node.store, checkpoint_core);
-            timer_core.spawn(node.store.supervisor.restarting(services::COLD_TIMER, node.clone(), cold_timer::run));
+            checkpointer::start(node.store(), checkpoint_core);
+            timer_core.spawn(node.store().supervisor().restarting(services::COLD_TIMER, node.clone(), cold_timer::run));
         }
         start_indexer(&node, &index_core);
-        snapshotter::start(&node.store, &snapshot_core);
-        node.store.loading.end_start();
-        node.store.news.announce(Topic::State);
-        node.listening.switch.open_after_loading();
+        snapshotter::start(node.store(), &snapshot_core);
+        node.store().loading().end_start();
+        node.store().news().announce(Topic::State);
+        node.listening().switch.open_after_loading();
         let background = [log_core, snapshot_core, index_core].into_iter().chain(engine_cores).collect();
         Running { node, cores, listeners, http_core, background, lock }
     }
@@ -155,7 +155,7 @@ fn pin_cores(cores: &[Core], config: &Config) {
 /// Runs on a core before its first connection.
 async fn start_ring(node: Arc<Node>, core: usize) {
     match simurgh_kernel::net::start_ring(true) {
-        Ok(()) => node.stats.rings.add(1),
+        Ok(()) => node.stats().rings.add(1),
         Err(error) => tracing::warn!(
             "io-backend uring: the system refuses io_uring, so thread {core} uses epoll: {error}. It needs Linux 6.1, and a \
              container must allow it"

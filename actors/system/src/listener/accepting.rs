@@ -70,7 +70,7 @@ impl Accepting {
     async fn accept_one(&mut self, listener: &Listener) -> ControlFlow<()> {
         match self.next_connection(listener).await {
             Ok((incoming, address)) => {
-                let keepalive = self.node.configuration.current().config.tcp_keepalive_seconds;
+                let keepalive = self.node.configuration().current().config.tcp_keepalive_seconds;
                 if self.preset_keepalive != Some(keepalive) {
                     self.preset_keepalive = listener.preset(keepalive).then_some(keepalive);
                     self.is_inherited = false;
@@ -92,7 +92,7 @@ impl Accepting {
         let node = &self.node;
         let mut accepted = pin!(listener.accept());
         poll_fn(|cx| {
-            let is_closed = || node.store.shutdown.is_asked() || node.listening.switch.poll_open(cx).is_pending();
+            let is_closed = || node.store().shutdown().is_asked() || node.listening().switch.poll_open(cx).is_pending();
             if listener.is_activated() && is_closed() {
                 return Poll::Pending;
             }

@@ -24,7 +24,7 @@ pub(super) async fn handshake(
     client: &ClientShared,
     stream: NetStream,
 ) -> io::Result<(NetStream, Option<CertificateFacts>)> {
-    let tls = node.tls.current()?;
+    let tls = node.tls().current()?;
     let accepting = unless(client.until_killed(), tls.accept(stream, &client.address.remote));
     let outcome = time::timeout(DEADLINE, accepting).await.map_err(|_| io::ErrorKind::TimedOut)?;
     outcome.ok_or(io::ErrorKind::ConnectionAborted)?

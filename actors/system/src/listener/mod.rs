@@ -32,7 +32,11 @@ const LOADING_WAIT: Duration = Duration::from_secs(5);
 /// Starts a listener for each socket that the node gets.
 pub(crate) async fn serve_sockets(node: Arc<Node>, mut sockets: mpsc::UnboundedReceiver<Arc<Listener>>) {
     while let Some(listener) = sockets.recv().await {
-        core::spawn(node.store.supervisor.restarting(services::LISTENER, (node.clone(), listener), accepting::listen));
+        core::spawn(node.store().supervisor().restarting(
+            services::LISTENER,
+            (node.clone(), listener),
+            accepting::listen,
+        ));
     }
 }
 
@@ -45,18 +49,18 @@ async fn admit(
     address: PeerAddress,
     has_options: bool,
 ) {
-    let live = node.configuration.current();
+    let live = node.configuration().current();
     let (remote, is_tls) = (address.remote.clone(), needs_tls(&address.local, &live.config));
     if !is_tls && let Some(refusal) = refusal_of(&live, &address, None) {
         return turn_away(node, &remote, incoming.open().ok(), &refusal).await;
     }
-    let core = node.cores.for_connection(*next_core);
+    let core = node.cores().for_connection(*next_core);
     let limit = live.config.max_clients as usize;
-    let is_spare = node.clients.len() >= limit;
+    let is_spare = node.clients().len() >= limit;
     let spare_seats = if is_spare { spare_seats::count(node) } else { 0 };
-    match node.clients.add(address, core, time::wall_ms(), limit + spare_seats) {
+    match node.clients().add(address, core, time::wall_ms(), limit + spare_seats) {
         // Checked after registering, so either the shutdown sees this client or the client sees the shutdown.
-        Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
+        Some(shared) if node.store().shutdown().is_asked() => node.clients().remove(shared.id),
         Some(shared) => {
             *next_core = core + 1;
             node.core(core).spawn(welcome(node.clone(), shared, incoming, is_tls, spare_seats > 0, has_options));
@@ -68,7 +72,7 @@ async fn admit(
 
 /// Leaves new connections to the next start, if a service manager owns the sockets.
 pub fn pause_accepting(node: &Node) -> AcceptPause {
-    node.listening.switch.pause()
+    node.listening().switch.pause()
 }
 
 /// Serves a connection of the console, whose bytes the caller relays from `address`. The caller has applied TLS.
@@ -78,13 +82,13 @@ pub(crate) async fn admit_relayed(
     address: PeerAddress,
     certificate: Option<CertificateFacts>,
 ) {
-    let (own, remote, core) = (node.clone(), address.remote.clone(), node.process.cores - 1);
-    let limit = node.configuration.current().config.max_clients as usize;
-    match node.clients.add(address, core, time::wall_ms(), limit) {
-        Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
+    let (own, remote, core) = (node.clone(), address.remote.clone(), node.process().cores - 1);
+    let limit = node.configuration().current().config.max_clients as usize;
+    match node.clients().add(address, core, time::wall_ms(), limit) {
+        Some(shared) if node.store().shutdown().is_asked() => node.clients().remove(shared.id),
         Some(shared) => node.core(core).spawn(async move {
-            let Ok(stream) = incoming.open() else { return own.clients.remove(shared.id) };
-            own.stats.total_connections_received.add(1);
+            let Ok(stream) = incoming.open() else { return own.clients().remove(shared.id) };
+            own.stats().total_connections_received.add(1);
             serve(own, shared, stream, Way::Console, certificate);
         }),
         None => turn_away(node, &remote, incoming.open().ok(), FULL).await,
@@ -100,20 +104,21 @@ async fn welcome(
     is_spare: bool,
     has_options: bool,
 ) {
-    let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
+    let Ok(stream) = incoming.open() else { return node.clients().remove(shared.id) };
     if !has_options {
         let _ = stream.set_nodelay(true);
-        let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);
+        let _ = stream.set_keepalive(node.configuration().current().config.tcp_keepalive_seconds);
     }
     let opened = if is_tls { Box::pin(secure(&node, &shared, stream)).await } else { Some((stream, None)) };
-    let Some((mut stream, certificate)) = opened else { return node.clients.remove(shared.id) };
+    let Some((mut stream, certificate)) = opened else { return node.clients().remove(shared.id) };
     if is_spare && Box::pin(spare_seats::admit(&node, &shared, &mut stream)).await.is_none() {
-        node.clients.remove(shared.id);
+        node.clients().remove(shared.id);
         return Box::pin(turn_away(&node, &shared.address.remote, Some(stream), FULL)).await;
     }
-    node.stats.total_connections_received.add(1);
+    node.stats().total_connections_received.add(1);
     if is_loading_briefly(&node) {
-        let _ = time::timeout(LOADING_WAIT, node.store.news.until(Topic::State, || !is_loading_briefly(&node))).await;
+        let _ =
+            time::timeout(LOADING_WAIT, node.store().news().until(Topic::State, || !is_loading_briefly(&node))).await;
     }
     serve(node, shared, stream, Way::ClientPort, certificate);
 }
@@ -127,7 +132,7 @@ async fn secure(
     let remote = &shared.address.remote;
     match handshake(node, shared, stream).await {
         Ok((stream, certificate)) => {
-            let refusal = refusal_of(&node.configuration.current(), &shared.address, certificate.as_ref());
+            let refusal = refusal_of(&node.configuration().current(), &shared.address, certificate.as_ref());
             let Some(refusal) = refusal else { return Some((stream, certificate)) };
             turn_away(node, remote, Some(stream), &refusal).await;
         }
@@ -144,22 +149,22 @@ fn refusal_of(live: &ActiveSettings, address: &PeerAddress, certificate: Option<
 
 /// Whether data is loading and will be there in a moment. Test suites use a server as soon as its port is open.
 fn is_loading_briefly(node: &Node) -> bool {
-    node.store.loading.is_loading()
-        && node.store.loading.figures().total_bytes <= SMALL_DATA_BYTES
-        && node.configuration.current().config.key_load_delay == 0
+    node.store().loading().is_loading()
+        && node.store().loading().figures().total_bytes <= SMALL_DATA_BYTES
+        && node.configuration().current().config.key_load_delay == 0
 }
 
 const FULL: &str = "ERR max number of clients reached";
 
 fn record_rejection(node: &Node, remote: &Address, reason: &str) {
     tracing::debug!("closed the connection from {remote}: {reason}");
-    if let Some(trail) = &node.audit {
+    if let Some(trail) = node.audit() {
         trail.record(AuditLine::rejected(remote, reason));
     }
 }
 
 async fn turn_away(node: &Node, remote: &Address, stream: Option<NetStream>, reason: &str) {
-    node.stats.rejected_connections.add(1);
+    node.stats().rejected_connections.add(1);
     record_rejection(node, remote, reason);
     let Some(mut stream) = stream else { return };
     let _ = stream.write_all(format!("-{reason}\r\n").as_bytes()).await;

@@ -18,7 +18,7 @@ const REQUEST_BYTES_MAX: usize = 160;
 
 /// How many connections beyond `maxclients` may try.
 pub(super) fn count(node: &Node) -> usize {
-    let view = node.group.view().filter(|_| node.store.log.progress().led.is_some());
+    let view = node.group().view().filter(|_| node.store().log().progress().led.is_some());
     let misses_member = view.is_some_and(|view| view.nodes.iter().any(|node| node.health == NodeHealth::Syncing));
     if misses_member { SEATS } else { 0 }
 }
@@ -26,8 +26,8 @@ pub(super) fn count(node: &Node) -> usize {
 /// Reads and answers the first request if it is a member's login. `None` if it is not.
 pub(super) async fn admit(node: &Node, client: &ClientShared, stream: &mut NetStream) -> Option<()> {
     let password = time::timeout(PATIENCE, read_ticket(stream)).await.ok()??;
-    let login = MemberLogin::verify(&node.group, &node.configuration.current().settings, &password);
-    client.member.set(login.filter(|login| login.is_vetted(&node.group))?).ok()?;
+    let login = MemberLogin::verify(node.group(), &node.configuration().current().settings, &password);
+    client.member.set(login.filter(|login| login.is_vetted(node.group()))?).ok()?;
     stream.write_all(b"+OK\r\n").await.ok()?;
     stream.flush().await.ok()
 }

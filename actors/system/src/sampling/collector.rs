@@ -47,7 +47,7 @@ impl Collector {
         let mut queue = queue.lock().await;
         let (mut traces, mut was_failing) = (Vec::new(), false);
         while queue.recv_many(&mut traces, QUEUED_TRACES_MAX).await > 0 {
-            let posted = time::timeout(DEADLINE, self.post(otlp::encode(&node.process.run_id, &traces))).await;
+            let posted = time::timeout(DEADLINE, self.post(otlp::encode(&node.process().run_id, &traces))).await;
             let failure = posted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).err();
             let Self { host, port, .. } = &self;
             match (&failure, was_failing) {
@@ -58,7 +58,7 @@ impl Collector {
                 (Some(_), true) | (None, false) => {}
             }
             was_failing = failure.is_some();
-            node.stats.traces.dropped.add(if was_failing { traces.len() as u64 } else { 0 });
+            node.stats().traces.dropped.add(if was_failing { traces.len() as u64 } else { 0 });
             traces.clear();
             time::sleep(INTERVAL).await;
         }

@@ -37,18 +37,18 @@ pub(crate) fn collector_of(settings: &ConfigValues) -> Result<Option<Collector>,
 
 /// Starts sampling on `core`, if `/metrics` or a collector takes the results.
 pub(crate) fn start(node: &Arc<Node>, core: &Core) -> Result<(), CollectorError> {
-    let settings = &node.configuration.current().settings;
+    let settings = &node.configuration().current().settings;
     let collector = collector_of(settings)?;
     let exports = collector.is_some();
     if let Some(collector) = collector {
         let (queue, traces) = mpsc::channel(QUEUED_TRACES_MAX);
         let traces = Arc::new(simurgh_kernel::sync::Mutex::new(traces));
         let export = move |node| collector.clone().export(node, traces.clone());
-        core.spawn(node.store.supervisor.restarting(services::TRACE_EXPORT, node.clone(), export));
-        node.stats.traces.export.get_or_init(|| queue);
+        core.spawn(node.store().supervisor().restarting(services::TRACE_EXPORT, node.clone(), export));
+        node.stats().traces.export.get_or_init(|| queue);
     }
     if exports || settings.number::<u16>(ConfigKey::HttpPort) != 0 {
-        core.spawn(node.store.supervisor.restarting(services::SAMPLER, node.clone(), choose_connections));
+        core.spawn(node.store().supervisor().restarting(services::SAMPLER, node.clone(), choose_connections));
     }
     Ok(())
 }
@@ -57,15 +57,15 @@ pub(crate) fn start(node: &Arc<Node>, core: &Core) -> Result<(), CollectorError>
 async fn choose_connections(node: Arc<Node>) {
     let mut since_ms = time::wall_ms();
     loop {
-        let samples: u32 = node.configuration.current().settings.number(ConfigKey::TraceSamplesPerSecond);
-        let active = if samples == 0 { Vec::new() } else { active_clients(&node.clients, since_ms) };
+        let samples: u32 = node.configuration().current().settings.number(ConfigKey::TraceSamplesPerSecond);
+        let active = if samples == 0 { Vec::new() } else { active_clients(node.clients(), since_ms) };
         since_ms = time::wall_ms();
         if active.is_empty() {
             time::sleep(ROUND).await;
             continue;
         }
         for _ in 0..samples {
-            if let Some(client) = node.clients.get(active[random::entropy_u64() as usize % active.len()]) {
+            if let Some(client) = node.clients().get(active[random::entropy_u64() as usize % active.len()]) {
                 client.inbox.send(ConnectionMessage::Sample);
             }
             time::sleep(ROUND / samples).await;

@@ -270,7 +270,7 @@ impl Striker {
         self.group.world.note_event(node, "runs a long command", None);
         node.machine.spawn(async move {
             loop {
-                if let Some(_held) = crate::busy::try_hold(&server, server.store.shards.all()) {
+                if let Some(_held) = crate::busy::try_hold(&server, server.store().shards().all()) {
                     return time::sleep(LONG_COMMAND).await;
                 }
                 time::sleep(Duration::from_millis(1)).await;

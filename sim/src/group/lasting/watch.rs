@@ -196,7 +196,7 @@ impl Watch {
 
     /// What `INFO group` would show.
     fn view_of(&self, node: usize) -> Option<Arc<GroupView>> {
-        self.group.world.nodes[node].server()?.group.view()
+        self.group.world.nodes[node].server()?.group().view()
     }
 
     async fn measure_gaps(&self, sound: &[usize], lasts_ms: u64) -> Gaps {

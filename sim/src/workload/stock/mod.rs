@@ -200,7 +200,7 @@ impl Keeper {
         self.session.connect().await?;
         self.change(index).await?;
         let server = self.session.world.nodes[self.session.client.node()].server()?;
-        let stalls = || Some(server.store.tier()?.stalling_reads.load(Relaxed));
+        let stalls = || Some(server.store().tier()?.stalling_reads.load(Relaxed));
         for _ in 0..COLD_COMMANDS {
             let line = self.items[index].draw_single(&mut self.session.random);
             let needs = request::spec(&request::parse(&line))?.needs;
@@ -213,10 +213,15 @@ impl Keeper {
             let lines = [format!("GET {}", self.items[index].state_key()), line];
             // An expiry may read a page at the same time, but not each time.
             for attempt in 0..6 {
-                server.store.want_checkpoint();
+                server.store().want_checkpoint();
                 time::sleep(Duration::from_millis(20)).await;
-                if let Some(mut held) = busy::try_hold(&server, server.store.shards.all()) {
-                    server.store.shards.all().iter().for_each(|shard| _ = held.get(shard).drop_all(&mut Vec::new()));
+                if let Some(mut held) = busy::try_hold(&server, server.store().shards().all()) {
+                    server
+                        .store()
+                        .shards()
+                        .all()
+                        .iter()
+                        .for_each(|shard| _ = held.get(shard).drop_all(&mut Vec::new()));
                 }
                 let (before, walks, replies) = (stalls()?, judges_walks(), self.send(index, &lines).await?);
                 let has_stalled = is_planned && stalls()? > before && judges_walks() == walks;

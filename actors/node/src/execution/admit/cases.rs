@@ -48,16 +48,16 @@ impl Admission<'_> {
         cases.set(SpecialCases::METERED, session.identity.is_metered);
         cases.set(SpecialCases::QUEUING, session.transaction.is_some());
         cases.set(SpecialCases::OUT_OF_MEMORY, self.room == MemoryHeadroom::None);
-        cases.set(SpecialCases::DISK_FAILING, store.log.status().refuses || store.snapshots.save_failed());
+        cases.set(SpecialCases::DISK_FAILING, store.log().status().refuses || store.snapshots().save_failed());
         cases.set(SpecialCases::ROLE, has_role_rules(session));
         cases.set(SpecialCases::SUBSCRIBED, session.is_subscriber);
-        cases.set(SpecialCases::LOADING, store.loading.is_loading());
+        cases.set(SpecialCases::LOADING, store.loading().is_loading());
         cases.set(SpecialCases::MONITORED, session.node.observers.monitors.has_any());
-        cases.set(SpecialCases::PAUSED, store.pause.is_active());
+        cases.set(SpecialCases::PAUSED, store.pause().is_active());
         cases.set(SpecialCases::SILENT, self.reply.mode.is_silent());
         cases.set(SpecialCases::CACHING, session.caching.tracks_reads || session.caching.is_opted);
         cases.set(SpecialCases::NOTED_WRITES, session.notes_writes());
-        cases.set(SpecialCases::ENGINE, store.layout.tier.is_some());
+        cases.set(SpecialCases::ENGINE, store.layout().tier.is_some());
         cases
     }
 }

@@ -20,7 +20,7 @@ const CONTAINER_FULL: &str =
 pub fn check_container(client: &mut Client, command: Command, shards: &mut dyn Shards) -> Verdict {
     let Some(container) = client.live().settings.container else { return Ok(()) };
     // A storage engine has a check of its own.
-    if command.spec().flags.contains(CommandFlags::DENYOOM) && client.node.store.engine.is_none() {
+    if command.spec().flags.contains(CommandFlags::DENYOOM) && client.node.store.engine().is_none() {
         let is_full = has_filled(client, container, shards);
         client.script.has_filled_container |= is_full;
     }
@@ -29,7 +29,7 @@ pub fn check_container(client: &mut Client, command: Command, shards: &mut dyn S
 
 #[inline(never)]
 fn has_filled(client: &Client, container: ContainerMemory, shards: &mut dyn Shards) -> bool {
-    let gauge = &client.node.store.memory;
+    let gauge = client.node.store.memory();
     let held = shards.held() - ShardSet::SCRIPT_LOCK;
     let data_bytes: usize = held.iter().map(|index| gauge.unpublished_bytes(shards.view(index))).sum();
     // The commit copies the records into the log's buffer.

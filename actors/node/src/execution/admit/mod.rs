@@ -192,7 +192,7 @@ impl<'a> Admission<'a> {
         if self.effects.is_halfway() {
             return Ok(());
         }
-        if let Some(why) = self.session.node.store.log.refusal() {
+        if let Some(why) = self.session.node.store.log().refusal() {
             return Err(CommandError::Owned(format!("MISCONF Errors writing to the AOF file: {why}")));
         }
         if self.session.node.store.is_stopped_by_failed_save(&self.session.live.config) {
@@ -220,7 +220,7 @@ impl<'a> Admission<'a> {
 /// Whether CLIENT PAUSE holds a request back. What would be refused anyway is refused at once.
 #[inline]
 pub fn is_held_back(session: &Session, incoming: &Incoming, next: &Prepared) -> bool {
-    session.node.store.pause.at(clock_ms).is_some_and(|paused| waits_for_end_of(session, paused, incoming, next))
+    session.node.store.pause().at(clock_ms).is_some_and(|paused| waits_for_end_of(session, paused, incoming, next))
 }
 
 #[cold]

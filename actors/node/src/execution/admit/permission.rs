@@ -23,7 +23,7 @@ impl Session {
 pub(super) fn plainly_permitted<'a>(session: &Session, incoming: &'a Incoming, held: ShardSet) -> &'a [Prepared] {
     let (Some(user), waiting) = (session.identity.user.as_deref(), incoming.waiting()) else { return &[] };
     // The run checks the shards itself. Checking them here only avoids testing requests again in every later hold.
-    let holds_batch = session.node.store.layout.shards == 1;
+    let holds_batch = session.node.store.layout().shards == 1;
     let words = incoming.plain_words();
     let is_permitted = |next: &&Prepared| {
         let command = next.plain.filter(|_| holds_batch || next.placement.is_within(&held)).map(Command::Data);

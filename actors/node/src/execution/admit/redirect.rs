@@ -14,7 +14,7 @@ const NO_PRIMARY: CommandError = CommandError::Text("MASTERDOWN This node knows 
 /// The error that names the primary, if there is one and the client follows redirects.
 #[cold]
 pub fn redirect(session: &Session) -> Option<CommandError> {
-    let peers = session.node.store.replication.peers();
+    let peers = session.node.store.replication().peers();
     let upstream = peers.upstream.as_ref().filter(|_| session.shared.may_redirect.load(Relaxed))?;
     if *peers.role() == Role::Idle {
         return Some(NO_PRIMARY);
@@ -30,11 +30,11 @@ pub(super) fn check_redirect(session: &Session, command: Command, args: &Args<'_
 /// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
 pub(super) fn awaits_failover(session: &Session, command: Command, args: &Args<'_>) -> bool {
     planted!(EarlyRedirect, return false);
-    belongs_on_primary(session, command, args) && session.node.store.replication.peers().role().is_failing_over()
+    belongs_on_primary(session, command, args) && session.node.store.replication().peers().role().is_failing_over()
 }
 
 fn belongs_on_primary(session: &Session, command: Command, args: &Args<'_>) -> bool {
-    if !session.shared.may_redirect.load(Relaxed) || !session.node.store.replication.is_replica() {
+    if !session.shared.may_redirect.load(Relaxed) || !session.node.store.replication().is_replica() {
         return false;
     }
     let is_read = |command: Command| command.spec().flags.contains(CommandFlags::READONLY);

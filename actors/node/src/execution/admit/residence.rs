@@ -66,7 +66,7 @@ impl<'a> Residence<'a> {
     ) where
         'a: 'k,
     {
-        let (layout, mut database) = (&self.0.node.store.layout, self.0.database);
+        let (layout, mut database) = (self.0.node.store.layout(), self.0.database);
         let terms = page_terms(&self.0.live.config, false);
         let mut of_command = |command: Command, args: &Args<'k>| {
             database = database_after(command, args, database, layout.databases);
@@ -89,15 +89,15 @@ impl<'a> Residence<'a> {
 
     #[inline]
     fn overwrites_unread(&self, command: Command, args: &Args<'_>) -> bool {
-        let (Command::Data(command), Some(engine)) = (command, &self.0.node.store.engine) else { return false };
+        let (Command::Data(command), Some(engine)) = (command, self.0.node.store.engine()) else { return false };
         may_overwrite_unread(command, args, &self.0.live.storage) && engine.takes_unread_keys()
     }
 
     fn is_resident(&self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
-        let engine = self.0.node.store.engine.as_ref();
+        let engine = self.0.node.store.engine();
         let mut is_resident = !(counts_keys(command) && engine.is_some_and(|engine| engine.has_unread_keys()));
         self.each_key(command, args, &mut |database, key, need, request| {
-            let index = self.0.node.store.layout.shard_of(&key);
+            let index = self.0.node.store.layout().shard_of(&key);
             is_resident &=
                 !shards.held().has(index) || is_ready(shards.shard(index).database(database), &key, need, &request);
         });
@@ -113,7 +113,7 @@ impl<'a> Residence<'a> {
         held: &mut ShardHold<'_>,
     ) -> &'r [Prepared] {
         let (session, set) = (self.0, held.set());
-        let Some(engine) = session.node.store.engine.as_ref().filter(|_| !session.live.config.engine_drops_keys) else {
+        let Some(engine) = session.node.store.engine().filter(|_| !session.live.config.engine_drops_keys) else {
             return &[];
         };
         let hinders_writes = engine.hinders_writes(&session.live.config) || self.cache_filled_by().is_some();
@@ -149,7 +149,7 @@ impl<'a> Residence<'a> {
     /// Whether an admitted request must wait first.
     pub(crate) fn must_wait(&self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
         let config = &self.0.live.config;
-        let Some(engine) = &self.0.node.store.engine else { return false };
+        let Some(engine) = self.0.node.store.engine() else { return false };
         let uses_keys = matches!(command, Command::Data(_) | Command::EXEC) || command.spec().has_keys();
         (config.engine_drops_keys && uses_keys)
             || (engine.delays_writes(config) && !engine.is_failing() && self.yields_to_checkpoint(command, args))
@@ -158,7 +158,7 @@ impl<'a> Residence<'a> {
 
     /// Whether the data exceeds `engine-max-size` and eviction does not help, or the disk is down to its reserve.
     pub(super) fn is_full(&self) -> bool {
-        self.0.node.store.engine.as_ref().is_some_and(|engine| {
+        self.0.node.store.engine().is_some_and(|engine| {
             engine.refuses_growth(&self.0.live.config) || engine.is_disk_short() || self.cache_filled_by().is_some()
         })
     }
@@ -169,7 +169,7 @@ impl<'a> Residence<'a> {
 
     /// Refuses a write that the disk cannot take. `grows` says whether it may add data.
     pub(super) fn check_write(&self, grows: bool) -> Result<(), CommandError> {
-        let Some(engine) = &self.0.node.store.engine else { return Ok(()) };
+        let Some(engine) = self.0.node.store.engine() else { return Ok(()) };
         if let Some(why) = engine.refusal(&self.0.live.config) {
             return Err(CommandError::Owned(format!("MISCONF Errors writing a checkpoint: {why}")));
         }
@@ -195,7 +195,7 @@ impl<'a> Residence<'a> {
         let looks_ahead = matches!(command, Command::Data(_))
             && !self.0.identity.is_restricted
             && !self.0.live.config.engine_drops_keys;
-        let ahead_max = self.0.node.store.engine.as_ref().map_or(0, StorageEngine::keys_ahead_max);
+        let ahead_max = self.0.node.store.engine().map_or(0, StorageEngine::keys_ahead_max);
         for (next, data) in later.iter().map_while(|next| Some((next, next.plain.filter(|_| looks_ahead)?))) {
             if wanted.keys.len() - wanted.own_keys >= ahead_max {
                 break;
@@ -212,7 +212,7 @@ impl<'a> Residence<'a> {
         let client = connection.client();
         let node = client.node.clone();
         let next = client.incoming.peek().map(|next| (next.found, client.incoming.args(next)));
-        let (Some(engine), Some((Lookup::Found(command), args))) = (&node.store.engine, next) else { return Some(()) };
+        let (Some(engine), Some((Lookup::Found(command), args))) = (node.store.engine(), next) else { return Some(()) };
         let is_delayed = engine.delays_writes(&client.session.live.config)
             && Residence(&client.session).yields_to_checkpoint(command, &args);
         let wanted = Residence(&client.session).wanted_keys(&client.incoming, command);
@@ -262,14 +262,14 @@ impl<'a> Residence<'a> {
         let is_overdue = |engine: &StorageEngine| engine.delays_writes(&client.session.live.config);
         if !is_blocking_write(command)
             || client.pending.blocked.is_some()
-            || !client.node.store.engine.as_ref().is_some_and(is_overdue)
+            || !client.node.store.engine().is_some_and(is_overdue)
         {
             return;
         }
         let store = client.node.store.clone();
         client.pending.wait(move |connection| {
             Box::pin(async move {
-                let caught_up = pin!(store.engine.as_ref()?.catch_up(&store));
+                let caught_up = pin!(store.engine()?.catch_up(&store));
                 connection.attend(caught_up, GivenUp::WhenOutputFails).await
             })
         });
@@ -284,7 +284,7 @@ impl<'a> Residence<'a> {
         let mut commands = self.0.transaction.iter().flat_map(|transaction| transaction.commands());
         let may_replace_all = commands.any(|(command, _)| replaces_databases(command));
         self.each_key(Command::EXEC, args, &mut |database, key, need, request| {
-            let index = self.0.node.store.layout.shard_of(&key);
+            let index = self.0.node.store.layout().shard_of(&key);
             if outcome.is_ok() && shards.held().has(index) && !ended.contains(&(database, key.bytes)) {
                 match load_for(shards.shard(index).database_mut(database), &key, need, &request) {
                     Err(LoadError::TooLarge { .. }) if may_replace_all || replaced.contains(&(database, key.bytes)) => {
@@ -314,7 +314,7 @@ impl<'a> Residence<'a> {
             return Ok(());
         }
         // A command that is about to be refused, such as WATCH in a transaction, does not hold its keys.
-        let (layout, held, mut are_held) = (&client.node.store.layout, shards.held(), true);
+        let (layout, held, mut are_held) = (client.node.store.layout(), shards.held(), true);
         Residence(&client.session)
             .each_key(command, args, &mut |_, key, _, _| are_held &= held.has(layout.shard_of(&key)));
         if !are_held {

@@ -73,7 +73,7 @@ impl Node {
 
     fn end_denied_wait(&self, client: &ClientShared, user: &AclUser) {
         let Some(waiter) = client.waiter.lock().clone() else { return };
-        let (database, databases) = (waiter.terms.database, self.store.layout.databases);
+        let (database, databases) = (waiter.terms.database, self.store.layout().databases);
         let request = AclRequest { command: Command::Data(waiter.command), args: waiter.args(), database, databases };
         if let Err(denial) = user.check(&request)
             && waiter.end()

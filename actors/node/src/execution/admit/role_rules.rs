@@ -32,7 +32,7 @@ pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
 #[inline]
 pub(super) fn is_unhindered_primary(session: &Session) -> bool {
     let store = &session.node.store;
-    !store.replication.is_replica()
+    !store.replication().is_replica()
         && !store.may_await_base()
         && session.live.config.replication.replicas_min == 0
         && store.old_data().get() == OldData::Served
@@ -42,21 +42,25 @@ pub(super) fn is_unhindered_primary(session: &Session) -> bool {
 #[inline]
 pub(super) fn has_role_rules(session: &Session) -> bool {
     let store = &session.node.store;
-    store.replication.is_replica() | store.may_await_base() | session.live.config.restricts_primary
+    store.replication().is_replica() | store.may_await_base() | session.live.config.restricts_primary
 }
 
 /// Whether this node takes a write in its role.
 #[cold]
 pub(crate) fn check_role(session: &Session) -> Result<(), CommandError> {
     let (store, config) = (&session.node.store, &session.live.config.replication);
-    if store.replication.is_replica() {
+    if store.replication().is_replica() {
         return if config.is_read_only { Err(READ_ONLY) } else { Ok(()) };
     }
     // A crash would bring back the data from before the sync, without this write.
     if store.awaits_base() {
         return Err(NO_BASE);
     }
-    if store.replication.peers().good(config.lag_seconds_max) < config.replicas_min { Err(NO_REPLICAS) } else { Ok(()) }
+    if store.replication().peers().good(config.lag_seconds_max) < config.replicas_min {
+        Err(NO_REPLICAS)
+    } else {
+        Ok(())
+    }
 }
 
 /// Refuses a command for which a replica's data is too old. A transaction or script is judged once, when it begins.
@@ -87,8 +91,8 @@ fn uses_data(command: Command) -> bool {
 /// Whether this node's data is good enough for the client. Only a replica in a group has doubts.
 pub(super) fn may_see_copy(session: &Session) -> bool {
     let store = &session.node.store;
-    !(store.log.status().is_in_group && store.replication.is_replica())
-        || match store.log.status().copy {
+    !(store.log().status().is_in_group && store.replication().is_replica())
+        || match store.log().status().copy {
             CopyState::Unknown => false,
             CopyState::Doubtful => session.promise() < Some(Promise::Quorum),
             CopyState::Current => true,
@@ -103,13 +107,13 @@ pub(super) fn must_await_snapshot(session: &Session, command: Command) -> bool {
 
 /// Whether `replica-max-lag-ms` refuses reads now.
 pub(super) fn lags(session: &Session) -> bool {
-    let (replication, max) = (&session.node.store.replication, session.live.config.replication.read_lag_ms_max);
+    let (replication, max) = (session.node.store.replication(), session.live.config.replication.read_lag_ms_max);
     max > 0 && replication.is_replica() && replication.lag_ms().is_none_or(|lag| lag > max)
 }
 
 /// Whether `replica-serve-stale-data no` refuses reads now.
 pub(super) fn is_stale(session: &Session) -> bool {
-    !session.live.config.replication.serves_stale_data && session.node.store.replication.peers().is_link_down()
+    !session.live.config.replication.serves_stale_data && session.node.store.replication().peers().is_link_down()
 }
 
 /// On a stale replica, refuses the commands that lack the flag `stale`. A transaction is judged as a whole.

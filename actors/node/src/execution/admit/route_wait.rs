@@ -25,7 +25,7 @@ fn state_of(node: &Node) -> RouteState {
     RouteState {
         version: node.slots.routes().map_or(0, |routes| routes.version),
         targets: view.as_deref().and_then(targets_in),
-        is_primary: !node.store.replication.is_replica(),
+        is_primary: !node.store.replication().is_replica(),
         hears_majority: view.is_some_and(|view| view.hears_majority()),
     }
 }
@@ -34,8 +34,8 @@ fn state_of(node: &Node) -> RouteState {
 fn is_about_to_lead(node: &Node) -> bool {
     let is_alone =
         |view: &GroupView| view.timeout_ms == 0 || (view.map.is_some() && view.nodes.len() + view.others.len() == 1);
-    node.store.replication.is_replica()
-        && !node.store.loading.is_loading()
+    node.store.replication().is_replica()
+        && !node.store.loading().is_loading()
         && node.group.view().is_some_and(|it| is_alone(&it))
 }
 
@@ -65,7 +65,7 @@ impl RouteWait {
     pub(super) fn awaits_own_election(session: &Session) -> bool {
         let is_shown =
             |view: &GroupView| Some(view.map.as_ref()?.groups.get(&view.id)?.shown_primary()? == view.own_id);
-        session.node.store.replication.is_replica()
+        session.node.store.replication().is_replica()
             && session.node.group.view().is_some_and(|view| is_shown(&view) == Some(true))
             && Self::is_due(session, &CommandError::ClusterDown)
     }

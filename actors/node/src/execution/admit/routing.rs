@@ -113,7 +113,7 @@ impl<'a> Router<'a> {
     }
 
     fn is_primary(&self) -> bool {
-        !self.session.node.store.replication.is_replica()
+        !self.session.node.store.replication().is_replica()
     }
 
     /// Whether a command may run, or be queued by MULTI. A script's keys are judged by `scripts.rs`.
@@ -160,7 +160,7 @@ impl<'a> Router<'a> {
         now_ms: i64,
         shards: &mut dyn Shards,
     ) -> Result<(), CommandError> {
-        let (layout, session) = (&self.session.node.store.layout, self.session);
+        let (layout, session) = (self.session.node.store.layout(), self.session);
         let databases = self.databases_of_keys(command);
         self.check_request(command, args, |name| {
             let key = layout.hasher.key(name);
@@ -199,7 +199,7 @@ impl<'a> Router<'a> {
     ) -> Result<(), CommandError> {
         let (session, flags) = (self.session, command.spec().flags);
         // Cluster clients repeat a request after this error. They give up at those of the node's role, which would come first.
-        if session.node.store.loading.is_loading() && !flags.contains(CommandFlags::LOADING) {
+        if session.node.store.loading().is_loading() && !flags.contains(CommandFlags::LOADING) {
             return Err(CommandError::Text(LOADING));
         }
         let mut keys = Vec::new();
@@ -281,7 +281,7 @@ impl<'a> Router<'a> {
         let session = self.session;
         // The copy is that of another group from CLUSTER REPLICATE until the full sync.
         let has_own_copy =
-            || session.node.store.log.head().place().is_some_and(|it| it.group == routes.assignment.group);
+            || session.node.store.log().head().place().is_some_and(|it| it.group == routes.assignment.group);
         if self.is_primary() {
             Standing::Primary
         } else if session.shared.reads_on_replica()

@@ -12,7 +12,7 @@ use simurgh_protocol::{Args, CommandError};
 #[cold]
 pub(crate) fn is_spared(session: &Session, command: Command, args: &Args<'_>) -> bool {
     let Some(promise) = session.promise() else { return true };
-    let log = &session.node.store.log;
+    let log = session.node.store.log();
     let spec = command.spec();
     match command {
         // A plug-in reads values without commands.
@@ -38,7 +38,7 @@ pub(crate) fn is_spared(session: &Session, command: Command, args: &Args<'_>) ->
 /// Refuses a read that any unwritten change could affect, such as DBSIZE. Its client could not tell why it waits.
 #[cold]
 pub(super) fn check_read(session: &Session, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
-    let log = &session.node.store.log;
+    let log = session.node.store.log();
     let flags = command.spec().flags;
     // Within a transaction or script, a refusal would leave the other commands half done.
     let is_lone_read = session.origin() == Origin::Client

@@ -44,13 +44,13 @@ const HELD_BACK_RETRY_MS: i64 = 100;
 
 /// The shards of the keys that are waited for.
 fn shards_of_keys(node: &Node, waiter: &Waiter) -> ShardSet {
-    waiter.keys.iter().map(|key| node.store.layout.shard_of(&node.store.layout.hasher.key(key))).collect()
+    waiter.keys.iter().map(|key| node.store.layout().shard_of(&node.store.layout().hasher.key(key))).collect()
 }
 
 /// Removes a waiter from its keys' queues, whose shards are held.
 fn leave_queues(node: &Node, waiter: &Waiter, shards: &mut dyn Shards) {
     for key in &waiter.keys {
-        let index = node.store.layout.shard_of(&node.store.layout.hasher.key(key));
+        let index = node.store.layout().shard_of(&node.store.layout().hasher.key(key));
         shards.shard(index).stop_waiting(key, waiter);
     }
 }
@@ -114,7 +114,7 @@ impl Client {
         }
         wait.waiter.set_retry_ns(Some(time::monotonic_in(HELD_BACK_RETRY_MS)));
         // A retry that waits for a pause would not time out.
-        wait.retries |= !wait.is_held_back(&self.node.store.pause);
+        wait.retries |= !wait.is_held_back(self.node.store.pause());
         None
     }
 
@@ -132,14 +132,14 @@ impl Client {
             protocol: self.reply.protocol(),
             no_touch: self.session.no_touch,
             is_tracked: self.session.tracks(Command::Data(command)),
-            shards: place(Command::Data(command), args, &self.node.store.layout).shards(),
+            shards: place(Command::Data(command), args, self.node.store.layout()).shards(),
         };
         let retry_ns = block.retry_in_ms.map(time::monotonic_in);
         let waiter = Arc::new(Waiter::new(terms, command, args, block));
         waiter.set_retry_ns(retry_ns);
         for key in &waiter.keys {
-            let key = self.node.store.layout.hasher.key(key);
-            shards.shard(self.node.store.layout.shard_of(&key)).wait(&key, &waiter);
+            let key = self.node.store.layout().hasher.key(key);
+            shards.shard(self.node.store.layout().shard_of(&key)).wait(&key, &waiter);
         }
         self.shared.set_waiter(Some(waiter.clone()));
         if self.shared.close_asap.load(Relaxed) {
@@ -156,7 +156,8 @@ impl Client {
     /// Retries the blocked command with its shards held, then serves the waiters behind it.
     #[cold]
     pub(crate) fn retry(&mut self, held: &mut ShardHold<'_>) {
-        let Some(wait) = self.pending.blocked.as_mut().filter(|wait| !wait.is_held_back(&self.node.store.pause)) else {
+        let Some(wait) = self.pending.blocked.as_mut().filter(|wait| !wait.is_held_back(self.node.store.pause()))
+        else {
             return;
         };
         wait.retries = false;
@@ -188,8 +189,8 @@ impl Client {
             self.effects.ready.retain(|ready| seen.insert(ready.clone()));
         }
         while let Some(ready) = self.effects.ready.pop_front() {
-            let key = self.node.store.layout.hasher.key(&ready.key);
-            let index = self.node.store.layout.shard_of(&key);
+            let key = self.node.store.layout().hasher.key(&ready.key);
+            let index = self.node.store.layout().shard_of(&key);
             planted!(Overtaking, {
                 let waiters = held.get(index).waiters(ready.database, &key);
                 let _ = waiters.into_iter().rev().all(|waiter| self.serve_waiter(&waiter, held));
@@ -229,7 +230,7 @@ impl Client {
     /// Runs a blocked command. Returns its reply, or `None` if it stays blocked or its wait has ended.
     fn run_waiting(&mut self, waiter: &Arc<Waiter>, held: &mut ShardHold<'_>) -> Option<ServedCommand> {
         // During a failover's last step, a pop would no longer reach the new primary.
-        let replication = &self.node.store.replication;
+        let replication = self.node.store.replication();
         let is_demoted = replication.is_replica() && replication.peers().role().is_failing_over();
         let is_frozen = Router::of(&self.session).is_some_and(|router| !router.may_run(waiter));
         if is_demoted || is_frozen || !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
@@ -381,14 +382,14 @@ impl Node {
     /// Gives the turn to the next waiting command of each of this waiter's keys.
     fn tell_next(&self, waiter: &Waiter, shards: &mut dyn Shards) {
         for key in &waiter.keys {
-            let shard = shards.shard(self.store.layout.shard_of(&self.store.layout.hasher.key(key)));
+            let shard = shards.shard(self.store.layout().shard_of(&self.store.layout().hasher.key(key)));
             self.retry_first_waiter(shard, waiter.terms.database, key);
         }
     }
 
     /// Asks the client of the first command that this key could serve to run it again. That client serves the rest.
     pub(crate) fn retry_first_waiter(&self, shard: &mut Shard, database: usize, key: &[u8]) {
-        let key = self.store.layout.hasher.key(key);
+        let key = self.store.layout().hasher.key(key);
         if let Some(first) = shard.next_waiter(database, &key, &mut WaitCursor::default()) {
             self.owed_turns.owe(&first);
             tell(self, first.terms.client, ConnectionMessage::Retry);
@@ -403,6 +404,6 @@ pub async fn leave_shards(node: &Node, mut client: Box<Client>) {
     }
     if !client.session.watch.is_empty() {
         let mut held = node.locks.claim(client.session.watch.shards()).await;
-        client.session.watch.end(&node.store.layout, &mut HeldShards(&mut held));
+        client.session.watch.end(node.store.layout(), &mut HeldShards(&mut held));
     }
 }

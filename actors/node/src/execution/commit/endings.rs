@@ -30,7 +30,7 @@ impl Client {
         self.node.prepare_effects(&mut self.effects);
         if self.session.rules.is_relayed {
             // Only the append-only file needs the records.
-            self.effects.recording = self.node.store.log.status().mode != FsyncMode::Off;
+            self.effects.recording = self.node.store.log().status().mode != FsyncMode::Off;
         }
         self.choose_expiry();
         self.batch.keep_time(time::ticks());

@@ -14,7 +14,7 @@ impl Node {
     /// Notes the expiry of each key that the records of a local write have changed.
     #[cold]
     pub(super) fn note_local_writes(&self, effects: &Effects, shards: &mut (impl Shards + ?Sized)) {
-        if !self.store.log.stream().is_relay {
+        if !self.store.log().stream().is_relay {
             return;
         }
         let mut ranges = Vec::new();
@@ -38,13 +38,13 @@ impl Node {
     }
 
     pub(crate) fn note_local_key(&self, local: LocalKey, shards: &mut (impl Shards + ?Sized)) {
-        let key = self.store.layout.hasher.key(&local.name);
-        let index = self.store.layout.shard_of(&key);
+        let key = self.store.layout().hasher.key(&local.name);
+        let index = self.store.layout().shard_of(&key);
         if !shards.held().has(index) {
             return;
         }
         let at_ms = shards.shard(index).database(local.database).get(&key).and_then(|entry| entry.expires_at());
-        self.store.shards.context.local_expiries.note(local, at_ms);
+        self.store.shards().context.local_expiries.note(local, at_ms);
     }
 }
 

@@ -54,8 +54,8 @@ impl Node {
         if !effects.has_records() {
             return None;
         }
-        let position = self.store.log.append(core, effects, now_ms);
-        if self.store.replication.is_replica() {
+        let position = self.store.log().append(core, effects, now_ms);
+        if self.store.replication().is_replica() {
             self.note_local_writes(effects, shards);
         }
         effects.clear();
@@ -68,14 +68,14 @@ impl Node {
     /// Updates the memory gauge with the sizes of the `changed` shards. `max` is `maxmemory`.
     #[inline(never)]
     pub(super) fn commit_memory(&self, shards: &mut dyn Shards, changed: ShardSet, max: usize) {
-        let memory = &self.store.memory;
+        let memory = self.store.memory();
         memory.note_growth(changed.iter().map(|index| memory.publish_in_steps(shards.shard(index), max)).sum());
     }
 
     /// Tells storage which effects have a receiver. A shard must be held: recording is switched on with all shards held.
     #[inline]
     pub(crate) fn prepare_effects(&self, effects: &mut Effects) {
-        effects.recording = self.store.log.records_changes();
+        effects.recording = self.store.log().records_changes();
         effects.watching = self.observers.tracking.is_active();
     }
 }
@@ -87,12 +87,12 @@ impl Committer for Node {
 
     fn commit_change(&self, live: &ActiveSettings, effects: &mut Effects, shards: &mut dyn Shards, index: usize) {
         self.commit(effects, shards, 0, time::wall_ms());
-        if self.store.indexes.is_fed() {
-            self.store.indexes.commit(shards);
+        if self.store.indexes().is_fed() {
+            self.store.indexes().commit(shards);
         }
         let shard = shards.shard(index);
         if effects.has_news() {
-            let (embargo, mut for_prefixes) = (Embargo::new(self.store.log.promise(None)), Vec::new());
+            let (embargo, mut for_prefixes) = (Embargo::new(self.store.log().promise(None)), Vec::new());
             embargo.settle(shard.log_position);
             let runner = Publisher { embargo: Some(embargo), ..Publisher::NODE };
             let author = Author { origin: Origin::Timer, client: NO_CLIENT, runner };
@@ -102,7 +102,7 @@ impl Committer for Node {
         for ready in effects.ready.drain(..) {
             self.retry_first_waiter(shard, ready.database, &ready.key);
         }
-        self.store.memory.publish(shard);
+        self.store.memory().publish(shard);
         assert_committed(effects);
     }
 
@@ -183,11 +183,11 @@ impl Client {
     /// Commits a batch from the primary, with all shards held. The stream gets `raw`, and the append-only file the effects.
     pub(super) fn commit_relayed(&mut self, held: &mut ShardHold<'_>, raw: &[u8]) {
         let (store, relayed) = (&self.node.store, (raw, self.session.database));
-        let position = store.log.append_relayed(self.shared.core(), &self.effects, self.batch.now_ms, relayed);
+        let position = store.log().append_relayed(self.shared.core(), &self.effects, self.batch.now_ms, relayed);
         self.effects.clear();
         for index in held.set().iter() {
             held.get(index).log_position = position;
-            store.memory.publish(held.get(index));
+            store.memory().publish(held.get(index));
         }
         self.end_hold(held);
     }
@@ -196,7 +196,7 @@ impl Client {
     /// primary it would force a full sync.
     pub fn commit_message(&mut self, words: &[&[u8]; 3], shards: &dyn Shards) {
         let store = &self.node.store;
-        if !store.log.has_backlog() || store.replication.is_replica() || words[1] == b"__sentinel__:hello" {
+        if !store.log().has_backlog() || store.replication().is_replica() || words[1] == b"__sentinel__:hello" {
             return;
         }
         // A message keeps its place among uncommitted writes. As a first record it must not let writes pass a failing disk.
@@ -205,7 +205,7 @@ impl Client {
         if self.effects.has_records() || (self.effects.is_in_transaction() && may_write) {
             self.effects.record(self.session.database, words);
         } else {
-            store.log.append_transient(Some(self.session.database), words);
+            store.log().append_transient(Some(self.session.database), words);
         }
     }
 
@@ -227,7 +227,7 @@ impl Client {
         let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
         let has_written = self.effects.has_uncommitted_changes();
         let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core(), self.batch.now_ms);
-        if self.node.store.indexes.is_fed() {
+        if self.node.store.indexes().is_fed() {
             commit_to_indexes(self, held);
         }
         let mut needed = 0;
@@ -262,7 +262,7 @@ impl Client {
             self.session.durability.logged(position);
             // A key that merely expires under a read is no change.
             if has_written && self.pending.throttled.is_none() {
-                self.pending.throttled = self.node.store.log.throttle.wait_after_write();
+                self.pending.throttled = self.node.store.log().throttle.wait_after_write();
             }
             planted!(LatePromise if self.session.transaction.is_none(), self.session.durability.end_next());
         }
@@ -297,7 +297,7 @@ impl Client {
 /// Gives the indexes what a hold of all shards has changed so far. Only that hold's commands see it before its commit.
 #[cold]
 pub fn catch_up_indexes(client: &mut Client, shards: &mut dyn Shards) {
-    let indexes = &client.node.store.indexes;
+    let indexes = client.node.store.indexes();
     let flush = client.effects.upheaval.take().and_then(|upheaval| indexes.follow_upheaval(upheaval, shards));
     client.hold.index_wait = flush.or(client.hold.index_wait);
     if indexes.is_fed() {
@@ -308,7 +308,7 @@ pub fn catch_up_indexes(client: &mut Client, shards: &mut dyn Shards) {
 /// A transaction has queued `command`. If that reads an index, the client waits for the indexer now, while it holds no shard.
 #[inline(never)]
 pub(super) fn await_indexes_before_exec(client: &mut Client, command: Command) {
-    let indexes = &client.node.store.indexes;
+    let indexes = client.node.store.indexes();
     if command.spec().categories.contains(Categories::SEARCH) && !client.session.rules.is_relayed && indexes.is_behind()
     {
         let indexes = indexes.clone();
@@ -317,13 +317,13 @@ pub(super) fn await_indexes_before_exec(client: &mut Client, command: Command) {
 }
 
 fn await_indexes(client: &mut Client, wait: IndexWait) {
-    let indexes = client.node.store.indexes.clone();
+    let indexes = client.node.store.indexes().clone();
     client.pending.wait_for(async move { indexes.backlog.wait(wait).await });
 }
 
 #[inline(never)]
 fn commit_to_indexes(client: &mut Client, held: &mut ShardHold<'_>) {
-    let backlog = client.node.store.indexes.commit(&mut HeldShards(held));
+    let backlog = client.node.store.indexes().commit(&mut HeldShards(held));
     let Some(wait) = client.hold.index_wait.take().or(backlog).filter(|_| !client.session.rules.is_relayed) else {
         return;
     };

@@ -37,14 +37,14 @@ fn first_owed(client: &Client, incoming: &Incoming, next: &Prepared, held: &mut 
     let (Lookup::Found(command), args) = (next.found, incoming.args(next)) else { return None };
     // During a pause a read must cause no pop.
     if client.session.queues(command)
-        || client.node.store.pause.is_active()
+        || client.node.store.pause().is_active()
         || check_arity(command.spec(), args.len()).is_err()
     {
         return None;
     }
     let mut owed = None;
     Residence(&client.session).each_key(command, &args, &mut |database, key, _, _| {
-        let (index, mut cursor) = (client.node.store.layout.shard_of(&key), WaitCursor::default());
+        let (index, mut cursor) = (client.node.store.layout().shard_of(&key), WaitCursor::default());
         if owed.is_none() && held.has(index) && held.get(index).is_awaited(database, key.bytes) {
             let mut waiters = std::iter::from_fn(|| held.get(index).next_waiter(database, &key, &mut cursor));
             owed = waiters.find(|waiter| waiter.is_asked_back());

@@ -21,7 +21,7 @@ pub(crate) fn note_hot_keys(client: &mut Client, command: Command, args: &Args<'
     session.all_bytes.add(bytes);
     if client.random.below(session.options.ratio as usize) == 0 {
         let began = time::ticks();
-        charge_keys(&client.node.store.layout, client.session.database, session, (command, args), bytes, nanos);
+        charge_keys(client.node.store.layout(), client.session.database, session, (command, args), bytes, nanos);
         // The next command's time begins here.
         client.batch.ticks = time::ticks();
         session.overhead_ns.add(time::ticks_to_ns(began, client.batch.ticks));

@@ -26,7 +26,7 @@ const PASS_NS_MAX: u64 = 10_000_000;
 #[cold]
 pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, max: usize) -> bool {
     let store = &node.store;
-    let gauge = &store.memory;
+    let gauge = store.memory();
     let begin_ns = time::monotonic_ns();
     if begin_ns < engine.drops_rest_until_ns.load(Relaxed) {
         return false;
@@ -37,15 +37,15 @@ pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, max: usize) ->
     let mut tolerated = max.saturating_add(engine.pinned_load_bytes());
     while gauge.used() > target_bytes(if in_vain == 0 { max } else { tolerated })
         && holds < HOLDS_MAX
-        && in_vain <= store.layout.shards
+        && in_vain <= store.layout().shards
     {
         // If all shards gave up equally much, one with a large collection would grow until the others were empty.
         let index = if in_vain == 0 {
             gauge.draw_shard_by_size()
         } else {
-            gauge.next_shard.fetch_add(1, Relaxed) % store.layout.shards
+            gauge.next_shard.fetch_add(1, Relaxed) % store.layout().shards
         };
-        let dropped = store.shards.try_ask(index, &mut ShardMessage::DropClean);
+        let dropped = store.shards().try_ask(index, &mut ShardMessage::DropClean);
         if dropped.is_none() {
             // While a large shard is busy, the small ones keep their entries. A later pass takes the room from the large one.
             if busy.is_empty() {
@@ -58,23 +58,23 @@ pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, max: usize) ->
     let is_starved = gauge.used() > tolerated && holds < HOLDS_MAX;
     if engine.is_starved.swap(is_starved, Relaxed) != is_starved {
         // A checkpoint stops waiting for its commit once writes need it.
-        store.news.announce(if is_starved { Topic::Log } else { Topic::Engine });
+        store.news().announce(if is_starved { Topic::Log } else { Topic::Engine });
     }
     if is_starved && holds == 0 {
         let end_ns = time::monotonic_ns();
         engine.drops_rest_until_ns.store(end_ns + (end_ns - begin_ns).min(PASS_NS_MAX) * REST_FACTOR, Relaxed);
     }
     if is_starved {
-        busy.iter().for_each(|index| store.shards.queue(index, ShardMessage::MakeRoom, Effort::steps(usize::MAX)));
+        busy.iter().for_each(|index| store.shards().queue(index, ShardMessage::MakeRoom, Effort::steps(usize::MAX)));
     }
     holds > 0
 }
 
 /// For `engine-drop-keys`: makes a checkpoint if a key has changed, and drops all clean entries.
 pub(crate) async fn drop_everything(store: &Arc<Store>) {
-    let Some(engine) = &store.engine else { return };
-    if engine.tier.backlog().keys > 0 || store.snapshots.status().checkpoint.is_some() {
+    let Some(engine) = store.engine() else { return };
+    if engine.tier.backlog().keys > 0 || store.snapshots().status().checkpoint.is_some() {
         store.checkpoint().await;
     }
-    store.shards.ask_all(ShardMessage::DropAllClean).await;
+    store.shards().ask_all(ShardMessage::DropAllClean).await;
 }

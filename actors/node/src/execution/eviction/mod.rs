@@ -43,7 +43,7 @@ pub fn make_room(node: &Arc<Node>, live: &ActiveSettings) {
 #[inline]
 pub(super) fn make_room_for_growth(node: &Arc<Node>, live: &ActiveSettings) -> MemoryHeadroom {
     let room = find_room(node, live, Search::EveryIdleShard);
-    let is_full = node.store.memory.is_full_of_holes(live.config.max_memory_bytes as usize);
+    let is_full = node.store.memory().is_full_of_holes(live.config.max_memory_bytes as usize);
     if is_full && room == MemoryHeadroom::Enough { MemoryHeadroom::None } else { room }
 }
 
@@ -57,7 +57,7 @@ enum Search {
 #[inline]
 fn find_room(node: &Arc<Node>, live: &ActiveSettings, search: Search) -> MemoryHeadroom {
     let max = live.config.max_memory_bytes as usize;
-    match &node.store.engine {
+    match node.store.engine() {
         Some(engine) if max > 0 => {
             keep_cache(node, engine, max);
             MemoryHeadroom::Enough
@@ -72,7 +72,7 @@ fn keep_cache(node: &Arc<Node>, engine: &StorageEngine, max: usize) -> bool {
     let is_over = node.store.exceeds_memory(max);
     if !is_over && engine.is_starved.load(Relaxed) {
         engine.is_starved.store(false, Relaxed);
-        node.store.news.announce(Topic::Engine);
+        node.store.news().announce(Topic::Engine);
     }
     is_over && drop_keys(node, engine, max)
 }
@@ -82,21 +82,21 @@ fn must_evict(node: &Node, live: &ActiveSettings) -> bool {
     let max = live.config.max_memory_bytes as usize;
     max > 0
         && node.store.exceeds_memory(max)
-        && !is_eviction_off(&node.store.shards.context, live)
-        && !node.store.loading.is_loading()
+        && !is_eviction_off(&node.store.shards().context, live)
+        && !node.store.loading().is_loading()
 }
 
 /// Continues eviction from the timer, in bounded steps.
 pub async fn keep_room(node: &Arc<Node>) {
-    while !node.store.shutdown.is_asked() {
+    while !node.store.shutdown().is_asked() {
         // The limit may be raised between two steps.
         let live = node.configuration.current();
         let max = live.config.max_memory_bytes as usize;
         if max == 0 {
-            node.store.engine.iter().for_each(|engine| engine.is_starved.store(false, Relaxed));
-            return node.store.memory.rest();
+            node.store.engine().into_iter().for_each(|engine| engine.is_starved.store(false, Relaxed));
+            return node.store.memory().rest();
         }
-        if let Some(engine) = &node.store.engine {
+        if let Some(engine) = node.store.engine() {
             if !keep_cache(node, engine, max) {
                 return;
             }
@@ -110,8 +110,9 @@ pub async fn keep_room(node: &Arc<Node>) {
             MemoryHeadroom::Enough | MemoryHeadroom::Unknown => core::yield_now().await,
             MemoryHeadroom::None => return,
             MemoryHeadroom::Awaited(_) => {
-                let queue = |index| node.store.shards.queue(index, ShardMessage::MakeRoom, Effort::steps(QUEUED_STEPS));
-                return (0..node.store.layout.shards).for_each(queue);
+                let queue =
+                    |index| node.store.shards().queue(index, ShardMessage::MakeRoom, Effort::steps(QUEUED_STEPS));
+                return (0..node.store.layout().shards).for_each(queue);
             }
         }
     }
@@ -140,10 +141,10 @@ pub(super) fn room_after_wait(node: &Node, waits: u8) -> MemoryHeadroom {
         return MemoryHeadroom::Enough;
     }
     let has_keys = |pass: EvictionPass<'_>| {
-        (0..node.store.layout.shards).any(|index| node.store.memory.has_stock(index, pass.least_stock))
+        (0..node.store.layout().shards).any(|index| node.store.memory().has_stock(index, pass.least_stock))
     };
     // The keys of a slot that is arriving count as stock, and no search finds them. So the searches are bounded.
-    if waits < u8::MAX && EvictionPass::begin(&node.store.shards.context, &live).is_some_and(has_keys) {
+    if waits < u8::MAX && EvictionPass::begin(&node.store.shards().context, &live).is_some_and(has_keys) {
         MemoryHeadroom::Unknown
     } else {
         MemoryHeadroom::None
@@ -158,7 +159,7 @@ pub(super) fn shards_to_evict_from(node: &Node, live: &ActiveSettings, awaited: 
     let long = node.locks.held_for_long();
     // A request avoids long holds, unless it must wait for one anyway, as for a script that has all shards.
     let shards = if long.has(awaited) { node.locks.all() } else { node.locks.all() - long };
-    shards.iter().filter(|index| store.memory.has_stock(*index, least)).collect()
+    shards.iter().filter(|index| store.memory().has_stock(*index, least)).collect()
 }
 
 /// Evicts from the held shards in turn, from `first` on. The result is unknown if they have run out of keys.
@@ -171,12 +172,12 @@ pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize)
     }
     let mut next = first;
     run_pass(node, &live, |pass| {
-        for index in (next..node.store.layout.shards).chain(0..next) {
+        for index in (next..node.store.layout().shards).chain(0..next) {
             if held.has(index)
-                && node.store.shards.handle(held, index, &mut ShardMessage::Evict(pass)) == Progress::More
+                && node.store.shards().handle(held, index, &mut ShardMessage::Evict(pass)) == Progress::More
             {
                 next = index + 1;
-                node.store.memory.next_shard.store(next, Relaxed);
+                node.store.memory().next_shard.store(next, Relaxed);
                 return Continue(());
             }
             if pass.is_over {
@@ -198,9 +199,9 @@ fn run_pass(
     live: &ActiveSettings,
     mut step: impl FnMut(&mut EvictionPass<'_>) -> ControlFlow<MemoryHeadroom>,
 ) -> MemoryHeadroom {
-    let gauge = &node.store.memory;
+    let gauge = node.store.memory();
     let max = live.config.max_memory_bytes as usize;
-    let Some(mut pass) = EvictionPass::begin(&node.store.shards.context, live) else {
+    let Some(mut pass) = EvictionPass::begin(&node.store.shards().context, live) else {
         gauge.note_full(max);
         return MemoryHeadroom::None;
     };
@@ -234,7 +235,7 @@ fn run_pass(
 /// A shard with a long hold is not, unless most shards have one.
 fn is_worth_awaiting(node: &Node, index: usize) -> bool {
     let long = node.locks.held_for_long();
-    !long.has(index) || long.iter().count() > node.store.layout.shards / 2
+    !long.has(index) || long.iter().count() > node.store.layout().shards / 2
 }
 
 /// Evicts from the next idle shard that has a key for it. Breaks if there is no such shard.
@@ -247,19 +248,19 @@ fn evict_from_next(
     search: Search,
 ) -> ControlFlow<MemoryHeadroom> {
     let store = &node.store;
-    let first = store.memory.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
+    let first = store.memory().next_shard.fetch_add(1, Relaxed) % store.layout().shards;
     let mut busy = Vec::new();
-    for index in (first..store.layout.shards).chain(0..first) {
-        let has_stock = store.memory.has_stock(index, pass.least_stock);
+    for index in (first..store.layout().shards).chain(0..first) {
+        let has_stock = store.memory().has_stock(index, pass.least_stock);
         if !has_stock && search == Search::ByPublishedStock {
             continue;
         }
-        let Some(progress) = store.shards.try_ask(index, &mut ShardMessage::Evict(pass)) else {
+        let Some(progress) = store.shards().try_ask(index, &mut ShardMessage::Evict(pass)) else {
             if has_stock {
                 busy.push(index);
                 *skipped += 1;
                 // The few idle shards must not make all the room.
-                if *skipped > store.layout.shards / 2 && is_worth_awaiting(node, index) {
+                if *skipped > store.layout().shards / 2 && is_worth_awaiting(node, index) {
                     break;
                 }
             }
@@ -271,7 +272,7 @@ fn evict_from_next(
         if progress == Progress::More {
             *skipped = skipped.saturating_sub(1);
             if index != first {
-                store.memory.next_shard.store(index + 1, Relaxed);
+                store.memory().next_shard.store(index + 1, Relaxed);
             }
             return Continue(());
         }

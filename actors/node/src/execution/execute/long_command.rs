@@ -63,7 +63,7 @@ impl Client {
     #[inline]
     pub(crate) fn needs_worker(&mut self, incoming: &Incoming, next: &Prepared, held: &mut ShardHold<'_>) -> bool {
         // With one shard nobody could be served meanwhile.
-        let is_long = self.node.store.layout.shards > 1
+        let is_long = self.node.store.layout().shards > 1
             && may_be_long(incoming, next)
             && self.batch.runs_on == RunsOn::Core
             && self.session.authenticated
@@ -79,7 +79,7 @@ impl Client {
 /// Runs a data command of a script, or of a transaction with a script. Returns whether it succeeded.
 #[inline]
 pub(super) fn execute_in_fiber(client: &mut Client, call: &HandlerCall<'_>, shards: &mut dyn Shards) -> bool {
-    let is_long = client.node.store.layout.shards > 1
+    let is_long = client.node.store.layout().shards > 1
         && call.args.len() >= effort::words_least(call.command)
         && client.with_context(shards, call.first_hash, |cx| effort::is_long(call.command, cx, call.args));
     if is_long {

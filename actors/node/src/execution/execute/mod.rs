@@ -54,7 +54,7 @@ impl Client {
         outer_end.into_iter().for_each(|end| self.reply.give_up_at(end));
         planted!(ReadExpires, {
             let is_pfcount = command == Command::Data(simurgh_protocol::command::DataCommand::Pfcount);
-            if is_pfcount && !self.session.rules.is_relayed && self.node.store.log.stream().is_relay {
+            if is_pfcount && !self.session.rules.is_relayed && self.node.store.log().stream().is_relay {
                 let (database, name) = (self.session.database, args.at(1).into());
                 self.node.note_local_key(simurgh_store::shard::local_expiries::LocalKey { database, name }, shards);
             }
@@ -81,7 +81,7 @@ impl Client {
         self.keep_promise();
         let started = self.pending.deferred.as_ref().map_or(self.batch.ticks, |deferred| deferred.began_ticks);
         let loaded =
-            if self.node.store.layout.tier.is_some() { Residence::load(self, command, args, shards) } else { Ok(()) };
+            if self.node.store.layout().tier.is_some() { Residence::load(self, command, args, shards) } else { Ok(()) };
         let result = loaded.and_then(|()| (self.dispatch)(self, command, args, shards));
         // The time of EXEC or a script includes that of its commands.
         self.batch.ticks = started;
@@ -94,7 +94,7 @@ impl Client {
             error.reply(&mut self.reply);
         }
         // Operators need these most when the group has no quorum, and a member needs the refusal of its PSYNC to try again.
-        if self.node.store.log.status().is_in_group
+        if self.node.store.log().status().is_in_group
             && (command.spec().flags.contains(CommandFlags::ADMIN) || command.has(CommandTraits::REPORTS_FIGURES))
         {
             self.note_keyless(mark);

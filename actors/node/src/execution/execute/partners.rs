@@ -21,7 +21,7 @@ use simurgh_storage::series::may_have_partners;
 ///
 /// A rule that the transaction makes itself links keys that it names. Only RESTORE and `ts-compaction-policy` bring others.
 pub(super) fn widens_transaction(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
-    let (Some(transaction), layout) = (&client.session.transaction, &client.node.store.layout) else { return false };
+    let (Some(transaction), layout) = (&client.session.transaction, client.node.store.layout()) else { return false };
     let (all, held) = (client.node.locks.all(), shards.held());
     if held.covers(all) || !transaction.commands().any(|(command, _)| command.has(CommandTraits::REACHES_PARTNERS)) {
         return false;

@@ -70,7 +70,7 @@ impl Client {
                     await_indexes_before_exec(self, command);
                 }
                 Ok(command)
-                    if self.node.store.layout.tier.is_some()
+                    if self.node.store.layout().tier.is_some()
                         && Residence::begins_wait(self, command, &args, shards) =>
                 {
                     return Step::Waits;
@@ -84,7 +84,7 @@ impl Client {
                 }
                 Ok(command) => {
                     self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards);
-                    if self.node.store.layout.tier.is_some() {
+                    if self.node.store.layout().tier.is_some() {
                         Residence::wait_after_pop(self, command);
                     }
                 }
@@ -141,7 +141,7 @@ impl Client {
         let mut shards = if needs_all { node.locks.all() } else { placement.shards() };
         // Messages reach the replicas as one transaction only from a hold.
         let follows_others = command.has(CommandTraits::REPLICATED) && transaction.len() > 0;
-        if follows_others && (shards | transaction.shards()).is_empty() && node.store.log.has_backlog() {
+        if follows_others && (shards | transaction.shards()).is_empty() && node.store.log().has_backlog() {
             shards.insert(0);
         }
         let may_write = transaction.may_write() || may_write(&node.scripting, command, args);

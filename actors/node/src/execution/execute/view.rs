@@ -25,7 +25,7 @@ use simurgh_storage::{Shards, ViewRead, effort};
 #[inline]
 pub(super) fn may_take_view(client: &Client, command: DataCommand) -> bool {
     effort::offers_view(command)
-        && client.node.store.layout.shards > 1
+        && client.node.store.layout().shards > 1
         && DeferredRead::is_possible(client)
         && !client.session.is_monitor
 }
@@ -107,7 +107,7 @@ async fn search_view(connection: &mut dyn Attendant, view: PendingView) -> Optio
     let mut search = Search { read: view.read, incoming, reply, succeeded: false, nanos: 0 };
     if let Some(_turn) = view.turn {
         // The view keeps the old versions of the pages that are written meanwhile.
-        let _transient = client.node.store.memory.transient.add_copy();
+        let _transient = client.node.store.memory().transient.add_copy();
         search = blocking::compute(move || search.run()).await;
     } else {
         sim_hooks::take_time(|| view.steps);

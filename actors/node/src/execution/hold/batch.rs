@@ -70,7 +70,7 @@ pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
             break;
         }
         if client.incoming.is_outdated(next, &node.scripting) {
-            client.incoming.find_plugins(&node.scripting, &node.store.layout);
+            client.incoming.find_plugins(&node.scripting, node.store.layout());
             continue;
         }
         let mut wanted = client.shards_wanted(next);
@@ -162,7 +162,7 @@ fn walk_through_hold(client: &mut Client, held: &mut ShardHold<'_>) {
     let began = time::ticks();
     for _ in 0..CONTENDED_STEPS_MAX {
         let Some(walking) = client.pending.walking.as_ref().filter(|_| is_contended(client)) else { return };
-        let has_next = held.has(walking.walk.shard(&client.node.store.layout));
+        let has_next = held.has(walking.walk.shard(client.node.store.layout()));
         if !has_next || time::ticks_to_ns(began, time::ticks()) > CONTENDED_NS_MAX {
             return;
         }
@@ -216,7 +216,7 @@ impl Client {
             stand_still(&self.node, still_until_ns);
         }
         self.node.store.idleness().note_work();
-        self.node.store.pause.check_lease();
+        self.node.store.pause().check_lease();
         self.session.refresh();
         self.batch.now_us = time::wall_us();
         self.batch.now_ms = self.batch.now_us.div_euclid(1000);
@@ -296,13 +296,13 @@ impl Client {
             }
             let next = &incoming.waiting()[0];
             if incoming.is_outdated(next, &self.node.scripting) {
-                incoming.find_plugins(&self.node.scripting, &self.node.store.layout);
+                incoming.find_plugins(&self.node.scripting, self.node.store.layout());
                 continue;
             }
             if self.needs_worker(incoming, next, held) {
                 break;
             }
-            let step = if self.node.store.log.status().refuses {
+            let step = if self.node.store.log().status().refuses {
                 run_beside_unwritten(self, incoming, next, &mut HeldShards(held))
             } else {
                 self.run_request(incoming, next, &mut HeldShards(held))
@@ -315,7 +315,7 @@ impl Client {
                 }
                 Step::Lacks(shards) => incoming.widen_next(shards),
                 Step::Restarts => {
-                    self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);
+                    self.node.scripting.wide.learn(&incoming.args(next), self.node.store.layout());
                     incoming.widen_next(self.node.locks.all());
                 }
                 Step::Waits | Step::Widened | Step::Walks => {}

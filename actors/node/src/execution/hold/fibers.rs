@@ -83,11 +83,11 @@ async fn go_on(
                 place = None;
                 turn_away(&node, &script);
             }
-            let stays_suspended = node.store.shutdown.is_asked() && script.has_written();
+            let stays_suspended = node.store.shutdown().is_asked() && script.has_written();
             planted!(HalfAtShutdown, let stays_suspended = false);
             if stays_suspended {
                 // Half a script must not be seen or logged, so it stays suspended until the node exits.
-                node.store.shutdown.leave_script_suspended();
+                node.store.shutdown().leave_script_suspended();
                 turn_away(&node, &script);
                 return node.forget_client(&shared);
             }

@@ -71,7 +71,7 @@ impl<'a> Pipeline<'a> {
     #[inline]
     fn fills_memory(&self, cx: &mut Context<'_>, node: &Node, request: &Prepared) -> bool {
         node.commit_memory(cx.shards, request.placement.shards(), self.memory_max);
-        node.store.memory.used() > self.memory_max
+        node.store.memory().used() > self.memory_max
     }
 }
 

@@ -53,7 +53,7 @@ impl<'a> KeysByShard<'a> {
 /// Prefetches for a batch without holding more than a few shards at a time.
 #[inline(never)]
 pub(super) fn prefetch_shard_by_shard(client: &mut Client, node: &Node) {
-    let lists = KeysByShard::new(client.incoming.ahead(), &node.store.layout);
+    let lists = KeysByShard::new(client.incoming.ahead(), node.store.layout());
     let busy = visit_shards(&client.session, &lists, lists.shards, false);
     if !busy.is_empty() {
         client.batch.contention.note_collision();
@@ -104,7 +104,7 @@ pub(crate) fn prefetch(session: &Session, hashes: &[u64], held: &mut ShardHold<'
 /// The same for the shards that `shard` gives.
 #[inline]
 pub(super) fn prefetch_in<'a>(session: &Session, hashes: &[u64], shard: impl Fn(usize) -> Option<&'a Shard>) {
-    let (layout, database) = (&session.node.store.layout, session.database);
+    let (layout, database) = (session.node.store.layout(), session.database);
     for hashes in hashes.chunks(PREFETCHED_TOGETHER) {
         let mut hints = [BucketHint::default(); PREFETCHED_TOGETHER];
         for (hint, &hash) in hints.iter_mut().zip(hashes) {

@@ -40,7 +40,7 @@ fn may_share(client: &Client, node: &Node) -> bool {
         && client.batch.headroom == MemoryHeadroom::Unknown
         && !client.reply.is_stopped()
         && client.session.transaction.is_none()
-        && node.store.layout.tier.is_none()
+        && node.store.layout().tier.is_none()
         && !node.scripting.running.is_busy()
         && !client.session.live.storage.events.meets(Class::KEY_MISS)
 }

@@ -125,7 +125,9 @@ impl Client {
         self.batch.limited_since = Some(time::ticks());
         let waiting = self.incoming.waiting();
         // A slide gives up shards before the commit, which would leave their changed keys unindexed.
-        if waiting[0].plain.is_some() && Admission::of(self).special_cases().is_empty() && !node.store.indexes.is_fed()
+        if waiting[0].plain.is_some()
+            && Admission::of(self).special_cases().is_empty()
+            && !node.store.indexes().is_fed()
         {
             self.batch.slides = true;
             return;

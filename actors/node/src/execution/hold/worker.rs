@@ -22,12 +22,12 @@ pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
         let _guard = AbortOnUnwind::new();
         let node = client.node.clone();
         let mut held = node.locks.attach(detached);
-        node.store.shards.context.last_visits.publish(&mut held);
+        node.store.shards().context.last_visits.publish(&mut held);
         (client.batch.runs_on, client.batch.ticks) = (RunsOn::Worker, time::ticks());
         client.batch.limited_since = None;
         client.run_held(&mut held);
         client.batch.runs_on = RunsOn::Core;
-        node.store.shards.context.last_visits.withdraw(shards);
+        node.store.shards().context.last_visits.withdraw(shards);
         (client, held.detach())
     };
     core::spawn(core::abort_on_panic(async move {

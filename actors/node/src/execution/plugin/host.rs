@@ -190,7 +190,7 @@ impl<'a> CommandHost<'a> {
             return Ok(());
         }
         let request = self.client.session.acl_request(command, args);
-        let shards = place(command, args, &self.client.node.store.layout).shards();
+        let shards = place(command, args, self.client.node.store.layout()).shards();
         if request.find_key(|key| self.index_of(args.at(key.index)).is_none()).is_some()
             || !self.shards.held().covers(shards)
         {

@@ -18,7 +18,7 @@ pub fn keys_of_batch<'a>(
 ) -> (WantedValues<'a>, Vec<usize>) {
     let (node, mut database, mut wanted) =
         (&session.client.node, session.client.session.database, WantedValues::default());
-    let (layout, terms) = (&node.store.layout, page_terms(&session.client.session.live.config, true));
+    let (layout, terms) = (node.store.layout(), page_terms(&session.client.session.live.config, true));
     let mut indexes = Vec::new();
     for (index, args) in commands.enumerate() {
         let found = node.configuration.renames.lookup_recorded(args.at(0), args.get(1));

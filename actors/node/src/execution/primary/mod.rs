@@ -143,7 +143,7 @@ impl PrimarySession {
                 "The command {} from the primary failed after offset {}: '{}'. This replica may now differ from its primary; \
                  replica_dropped_writes in INFO counts such commands. A restart makes a full sync",
                 name[..name.len().min(128)].escape_ascii(),
-                self.client.node.store.log.head().offset,
+                self.client.node.store.log().head().offset,
                 String::from_utf8_lossy(&self.client.reply.bytes()[1..]).trim_end()
             );
         }
@@ -165,7 +165,7 @@ impl PrimarySession {
     pub fn discard_batch(&mut self, all: &mut AllShards<'_>) {
         self.client.end_transaction();
         self.client.effects.clear();
-        self.client.session.database = self.client.node.store.log.head().database as usize;
+        self.client.session.database = self.client.node.store.log().head().database as usize;
         self.end_batch(all, &[]);
     }
 }

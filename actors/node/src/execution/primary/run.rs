@@ -31,7 +31,7 @@ impl CommandLookup {
                 None
             }
         };
-        Self { found, first_hash: node.store.layout.hasher.key(args.get(1).unwrap_or_default()).hash, plain }
+        Self { found, first_hash: node.store.layout().hasher.key(args.get(1).unwrap_or_default()).hash, plain }
     }
 }
 

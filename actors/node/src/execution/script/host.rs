@@ -144,7 +144,7 @@ impl<'a> ScriptHost<'a> {
                 self.watcher.take_turns();
             }
         });
-        let placement = place(command, args, &self.client.node.store.layout);
+        let placement = place(command, args, self.client.node.store.layout());
         let lacking = placement.shards() - self.shards.held();
         if !lacking.is_empty() {
             self.reach(lacking)?;
@@ -154,7 +154,7 @@ impl<'a> ScriptHost<'a> {
         }
         self.client.script.has_written |= command.spec().flags.contains(CommandFlags::WRITE);
         reply.give_up_at(self.memory_max());
-        let large_replies = &self.client.node.store.memory.large_replies;
+        let large_replies = &self.client.node.store.memory().large_replies;
         reply.set_watch(self.client.script.call_watch.get_or_insert_with(|| large_replies.watch_for_calls()));
         loop {
             std::mem::swap(&mut *self.client.reply, reply);
@@ -184,7 +184,7 @@ impl Host for ScriptHost<'_> {
     fn memory_max(&self) -> usize {
         let live = self.client.live();
         let room =
-            live.settings.container.map_or(usize::MAX, |container| self.client.node.store.memory.room_in(container));
+            live.settings.container.map_or(usize::MAX, |container| self.client.node.store.memory().room_in(container));
         live.config.script_memory_max.min(room)
     }
 

@@ -31,7 +31,7 @@ fn run_script(
     (keys, args): (&[&[u8]], &[&[u8]]),
     rules: ScriptRules,
 ) -> Result<(), CommandError> {
-    if client.node.store.indexes.is_behind() && awaits_indexes(client, callable, args) {
+    if client.node.store.indexes().is_behind() && awaits_indexes(client, callable, args) {
         client.script.attempt = ScriptAttempt::Abandoned(Lack::Indexes);
         return Ok(());
     }

@@ -43,7 +43,7 @@ pub(super) fn awaits_indexes(client: &mut Client, callable: Callable<'_>, args: 
         && callable.reach() == KeyReach::Any
         && source.windows(3).chain(args.iter().copied()).any(is_search);
     if waits {
-        let indexes = client.node.store.indexes.clone();
+        let indexes = client.node.store.indexes().clone();
         client.pending.wait_and_repeat(|_| Box::pin(uninterrupted(async move { indexes.drain().await })));
     }
     waits

@@ -123,8 +123,8 @@ impl Watchdog for ScriptWatchdog {
         let script = self.take_turns();
         // A node that stops waits for no script. One that has changed data is left suspended instead (`hold/fibers.rs`).
         let is_killed = script.is_killed.load(Ordering::Acquire)
-            || (self.node.store.shutdown.is_asked() && script.decide(ScriptFate::Killed));
-        planted!(HalfAtShutdown if self.node.store.shutdown.is_asked(), return true);
+            || (self.node.store.shutdown().is_asked() && script.decide(ScriptFate::Killed));
+        planted!(HalfAtShutdown if self.node.store.shutdown().is_asked(), return true);
         is_killed
     }
 

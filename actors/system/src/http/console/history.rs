@@ -75,7 +75,7 @@ struct Reading {
 impl Reading {
     /// Adding up a histogram is the costly part, so a command that has not run keeps the one from `before`.
     fn take(node: &Node, before: &Self) -> Self {
-        let (stats, store) = (&node.stats, &node.store);
+        let (stats, store) = (node.stats(), node.store());
         let histogram = |spec: &CommandSpec, calls| match (before.commands.get(spec.name), spec.command) {
             (Some(known), _) if known.calls == calls => known.histogram.clone(),
             (_, Some(command)) => stats.commands.histogram(command).1.doublings(),
@@ -86,17 +86,17 @@ impl Reading {
             let histogram = histogram(spec, count.calls);
             (spec.name, CommandReading { calls: count.calls, nanos: count.nanos, histogram })
         });
-        let is_logged = node.configuration.current().config.append_only;
+        let is_logged = node.configuration().current().config.append_only;
         Self {
             at_ns: time::monotonic_ns(),
             commands: commands.collect(),
             errors: stats.total_error_replies.get(),
             input_bytes: stats.total_net_input_bytes.get(),
             output_bytes: stats.total_net_output_bytes.get(),
-            used_bytes: store.memory.allocated_bytes().unwrap_or_else(|| store.memory.used()) as u64,
+            used_bytes: store.memory().allocated_bytes().unwrap_or_else(|| store.memory().used()) as u64,
             resident_bytes: process::resident_bytes(),
             unsynced_bytes: if is_logged {
-                store.log.stream().end.saturating_sub(store.log.kept(Promise::Synced))
+                store.log().stream().end.saturating_sub(store.log().kept(Promise::Synced))
             } else {
                 0
             },

@@ -44,11 +44,11 @@ impl<'a> Question<'a> {
 
     fn is_allowed(&self, node: &Node, user: &AclUser, full_name: &str) -> bool {
         let mut words: Vec<&[u8]> = full_name.splitn(2, '|').map(str::as_bytes).collect();
-        let Lookup::Found(command) = node.configuration.renames.lookup(words[0], words.get(1).copied()) else {
+        let Lookup::Found(command) = node.configuration().renames.lookup(words[0], words.get(1).copied()) else {
             return false;
         };
         let is_read_only =
-            node.store.replication.is_replica() && node.configuration.current().config.replication.is_read_only;
+            node.store().replication().is_replica() && node.configuration().current().config.replication.is_read_only;
         let is_write = command.spec().categories.contains(Categories::WRITE);
         if is_read_only && is_write {
             return false;
@@ -57,7 +57,7 @@ impl<'a> Question<'a> {
             Some(name) => {
                 words.push(name);
                 let words = OwnedWords::new(words);
-                let databases = node.store.layout.databases;
+                let databases = node.store().layout().databases;
                 user.check(&AclRequest { command, args: words.args(), database: self.database, databases }).is_ok()
             }
             None if is_write => user.may_write_some_key(command, self.database),

@@ -18,7 +18,7 @@ const NUMBERS: [(&str, &str); 8] = [
 ];
 
 pub(super) fn write(node: &Node, page: &mut Exposition) {
-    let Some(view) = node.group.view().filter(|_| node.configuration.current().config.cluster.is_some()) else {
+    let Some(view) = node.group().view().filter(|_| node.configuration().current().config.cluster.is_some()) else {
         return;
     };
     let text = SlotMap { view: &view, route: &ClientRoute::default() }.info();

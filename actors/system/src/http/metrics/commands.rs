@@ -16,7 +16,7 @@ const PERCENTILES_MAX: usize = 8;
 type CalledCommands = [(&'static CommandSpec, CommandCount)];
 
 pub(super) fn write(node: &Node, page: &mut Exposition) {
-    let (stats, live) = (&node.stats, node.configuration.current());
+    let (stats, live) = (node.stats(), node.configuration().current());
     let mut called = stats.commands.commands();
     called.sort_by_key(|(_, count)| Reverse(count.calls));
     calls(&called, page);

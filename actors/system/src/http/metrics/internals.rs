@@ -8,7 +8,7 @@ use simurgh_node::Node;
 use simurgh_store::stats::traces::RequestStage;
 
 pub(super) fn write(server: &HttpServer, page: &mut Exposition) {
-    let (node, stats) = (&server.node, &server.node.stats);
+    let (node, stats) = (&server.node, server.node.stats());
     let checks = readiness_checks(server, Traffic::ReadsAndWrites);
     page.gauge("simurgh_ready", "1 if this check of /readyz/writes passes.")
         .by("check", checks.iter().map(|check| (check.name, u8::from(!check.has_failed))));
@@ -26,38 +26,38 @@ pub(super) fn write(server: &HttpServer, page: &mut Exposition) {
 }
 
 fn append_only_file(node: &Node, page: &mut Exposition) {
-    let (log, stats) = (&node.store.log, &node.stats);
+    let (log, stats) = (node.store().log(), node.stats());
     page.histogram("simurgh_aof_write_seconds", "Writes to the append-only file without a sync.")
         .durations(&[], &stats.aof_writes);
     page.histogram("simurgh_aof_sync_seconds", "Syncs of the append-only file, with any write submitted together.")
         .durations(&[], &stats.aof_syncs);
-    if node.configuration.current().config.append_only {
+    if node.configuration().current().config.append_only {
         page.gauge("simurgh_aof_queued_bytes", "Records that wait to be written.").value(log.stream().queued_bytes);
         page.gauge("simurgh_aof_unsynced_bytes", "Records that a power cut would lose.")
             .value(log.stream().end.saturating_sub(log.kept(Promise::Synced)));
-        let kept = &node.store.files.kept;
+        let kept = &node.store().files().kept;
         page.gauge("simurgh_aof_oldest_restorable_timestamp_seconds", "The second from which on the log is there.")
-            .value(kept.oldest_restorable_s(&node.store));
+            .value(kept.oldest_restorable_s(node.store()));
         page.gauge("simurgh_aof_retention_shortfall_seconds", "The part of repl-log-retention that was deleted early.")
-            .value(kept.shortfall_s(&node.store));
+            .value(kept.shortfall_s(node.store()));
     }
 }
 
 fn cores(node: &Node, page: &mut Exposition) {
-    let Some(cores) = node.cores.get() else { return };
+    let Some(cores) = node.cores().get() else { return };
     let turns = || cores.iter().map(|core| (core.index().to_string(), core.turns()));
     page.counter("simurgh_core_busy_seconds_total", "Time in which a core was awake.")
         .by("core", turns().map(|(core, turns)| (core, seconds(turns.awake_ns()))));
     page.counter("simurgh_core_wakeups_total", "Turns of a core's event loop.")
         .by("core", turns().map(|(core, turns)| (core, turns.so_far().turns)));
     page.gauge("simurgh_core_clients", "Connections that a core serves.")
-        .by("core", (0..cores.len()).map(|core| (core.to_string(), node.clients.count_on(core))));
+        .by("core", (0..cores.len()).map(|core| (core.to_string(), node.clients().count_on(core))));
     page.counter("simurgh_shard_waits_total", "Times that a client queued at a busy shard.")
-        .value(node.stats.queued_at_shard.get());
+        .value(node.stats().queued_at_shard.get());
 }
 
 fn actors(node: &Node, page: &mut Exposition) {
-    let all = node.store.service_figures();
+    let all = node.store().service_figures();
     page.gauge("simurgh_actor_backlog", "Messages that wait for an actor.")
         .by("actor", all.iter().map(|figures| (figures.service.name, figures.backlog)));
     page.counter("simurgh_actor_restarts_total", "Panics of a task that the server has outlived.")

@@ -59,11 +59,11 @@ pub(super) struct KeyspaceTotals {
 impl KeyspaceTotals {
     /// `None` if a shard stays busy.
     pub async fn gather(node: &Node) -> Option<Self> {
-        let databases = vec![DatabaseTotals::default(); node.store.layout.databases.min(DATABASES_MAX + 1)];
+        let databases = vec![DatabaseTotals::default(); node.store().layout().databases.min(DATABASES_MAX + 1)];
         let (mut totals, now_ms) =
-            (Self { databases, bytes: node.store.memory.index_bytes(), ..Self::default() }, time::wall_ms());
-        let _exact = node.store.prepare_figures().await;
-        let census = Census::take(&node.store.shards, CensusDetail::Databases).await;
+            (Self { databases, bytes: node.store().memory().index_bytes(), ..Self::default() }, time::wall_ms());
+        let _exact = node.store().prepare_figures().await;
+        let census = Census::take(node.store().shards(), CensusDetail::Databases).await;
         for shard in &census.shards {
             totals.sums.iter_mut().zip(SUMS).for_each(|(sum, (.., part))| *sum += part(shard));
             totals.bytes += shard.bytes;
@@ -71,8 +71,8 @@ impl KeyspaceTotals {
             totals.misses += shard.stats.misses;
             totals.engine_lookups += shard.stats.engine_lookups;
         }
-        totals.hits += node.stats.shared_hits.get();
-        totals.misses += node.stats.shared_misses.get();
+        totals.hits += node.stats().shared_hits.get();
+        totals.misses += node.stats().shared_misses.get();
         for (&number, database) in &census.databases {
             totals.databases[number.min(DATABASES_MAX)].add(database, now_ms);
         }

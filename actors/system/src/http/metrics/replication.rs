@@ -10,7 +10,7 @@ const REPLICAS_MAX: usize = 64;
 
 pub(super) fn write(node: &Node, info: &InfoFields<'_>, page: &mut Exposition) {
     page.gauge("simurgh_change_stream_memory_bytes", "Memory of the backlog and of output for replicas.")
-        .value(node.store.log.memory().backlog);
+        .value(node.store().log().memory().backlog);
     replicas(info, page);
     // An arbiter never has a link, and must not set off the alert about a link that is down.
     if info.get("role") == "slave" && info.get("group_role") != "arbiter" {

@@ -19,14 +19,14 @@ pub(super) fn write(node: &Node, info: &InfoFields<'_>, page: &mut Exposition) {
     page.gauge("redis_up", "Always 1; the metric up shows a failed scrape.").value(1);
     page.gauge("redis_instance_info", "The node.").labelled(&INSTANCE_LABELS.map(|name| (name, info.get(name))), 1);
     page.gauge("simurgh_build_info", "The release.").by("version", [(info.get("simurgh_version"), 1)]);
-    page.gauge("redis_start_time_seconds", "Unix time of the start.").value(node.process.started_ms / 1000);
-    let settings = &node.configuration.current().settings;
+    page.gauge("redis_start_time_seconds", "Unix time of the start.").value(node.process().started_ms / 1000);
+    let settings = &node.configuration().current().settings;
     for (key, name) in SETTINGS {
         let value = settings.text(key);
         page.begin("gauge", name, format_args!("The setting {}.", key.row().name)).value(value.escape_ascii());
     }
     output_limits(&String::from_utf8_lossy(&settings.text(ConfigKey::ClientOutputBufferLimit)), page);
-    if let Ok(tls) = node.tls.current() {
+    if let Ok(tls) = node.tls().current() {
         let loaded = tls.context.certificates();
         let all = [("server", &loaded.server), ("client", &loaded.client), ("ca", &loaded.authority)];
         page.gauge("simurgh_tls_certificate_expiry_timestamp_seconds", "Unix time at which a certificate expires.")

@@ -63,8 +63,8 @@ impl NodeImage {
     ) -> Result<Running, StartError> {
         let config = options.settings.config();
         let mut starting = StartingNode::new(options, Some(&self.store), None)?;
-        let store = starting.node.store.clone();
-        store.pause.raise_fence(WriteFence::Upgrade);
+        let store = starting.node.store().clone();
+        store.pause().raise_fence(WriteFence::Upgrade);
         let (file, sealer) = self.open_aof(&store, sink.is_some()).await?;
         starting.listen(Vec::new())?;
         if config.append_only && file.is_none() {
@@ -72,8 +72,8 @@ impl NodeImage {
         }
         self.fill(&store, sink).await;
         // A process that was killed may have left these.
-        let _ = store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
-        discard_sync_files(store.disk.as_ref()).await;
+        let _ = store.disk().unlink(&temporary_name(&config.names.db_file_name)).await;
+        discard_sync_files(store.disk().as_ref()).await;
         simurgh_store::persistence::last_snapshot::inherit(&store).await;
         let running = starting.run((file, sealer), lock);
         // Without a base the node answers reads, and refuses writes until a later attempt succeeds.
@@ -94,24 +94,25 @@ impl NodeImage {
     }
 
     async fn fill(&mut self, store: &Store, sink: Option<Arc<dyn RecordSink>>) {
-        let mut held = store.shards.suspend().await;
+        let mut held = store.shards().suspend().await;
         held.send(ShardMessage::Load(std::mem::take(&mut self.shards)));
-        store.scripting.take_from(&self.store.scripting);
-        store.indexes.install(self.store.indexes.index_set().catalog.clone());
-        store.shards.context.local_expiries.take_from(&self.store.shards.context.local_expiries);
-        store.memory.inherit_startup(&self.store.memory);
-        store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
-        store.stats.changes.add(self.unsaved_changes);
+        store.scripting().take_from(self.store.scripting());
+        store.indexes().install(self.store.indexes().index_set().catalog.clone());
+        store.shards().context.local_expiries.take_from(&self.store.shards().context.local_expiries);
+        store.memory().inherit_startup(self.store.memory());
+        store.snapshots().count_from(self.last_save_s, time::wall_ms() / 1000);
+        store.stats().changes.add(self.unsaved_changes);
         let (lineage, backlog) = (self.stream.identity.lineage, std::mem::take(&mut self.stream.backlog));
         let replicated = self.stream.identity.is_replicated.then_some((lineage.id, self.stream.database));
         let mark = StreamMark { offset: self.stream.offset, replicated };
-        store.log.tell_stream(StreamEvent::Resumed(Box::new(StreamStart { lineage, mark, backlog })));
-        store
-            .log
-            .tell_stream(StreamEvent::RoleContinued { tail: &self.stream, is_replica: store.replication.is_replica() });
+        store.log().tell_stream(StreamEvent::Resumed(Box::new(StreamStart { lineage, mark, backlog })));
+        store.log().tell_stream(StreamEvent::RoleContinued {
+            tail: &self.stream,
+            is_replica: store.replication().is_replica(),
+        });
         if let Some(mirror) = sink.map(RecordMirror::to) {
-            store.log.set_mirror(Some(mirror.clone()), 0);
-            store.configuration.set_mirror(Some(mirror));
+            store.log().set_mirror(Some(mirror.clone()), 0);
+            store.configuration().set_mirror(Some(mirror));
         }
     }
 }
@@ -121,12 +122,12 @@ impl PausedNode {
     pub fn resume(self) -> BoxFuture<'static, Running> {
         Box::pin(async move {
             let node = self.running.node.clone();
-            let mut held = node.store.shards.suspend().await;
-            let rebuild = |(index, connection)| reattach(&node, connection, index % node.process.cores, &mut held);
+            let mut held = node.store().shards().suspend().await;
+            let rebuild = |(index, connection)| reattach(&node, connection, index % node.process().cores, &mut held);
             let clients: Vec<_> = self.connections.into_iter().enumerate().filter_map(rebuild).collect();
             drop(held);
-            node.clients.skip_ids(self.last_client_id);
-            node.store.pause.lift_fence(WriteFence::Upgrade);
+            node.clients().skip_ids(self.last_client_id);
+            node.store().pause().lift_fence(WriteFence::Upgrade);
             for (client, socket) in clients {
                 self.running.cores[client.shared.core()].spawn(async move {
                     match socket.open() {
@@ -135,7 +136,7 @@ impl PausedNode {
                     }
                 });
             }
-            node.listening.add(self.listeners);
+            node.listening().add(self.listeners);
             self.running.start_replication();
             self.running
         })
@@ -149,8 +150,8 @@ fn reattach(
     shards: &mut AllShards<'_>,
 ) -> Option<(Box<Client>, AcceptedSocket)> {
     let (socket, address) = AcceptedSocket::reattach(connection.socket).ok()?;
-    node.clients.skip_ids(connection.id.saturating_sub(1));
-    let shared = node.clients.add(address, core, connection.connected_ms, usize::MAX)?;
+    node.clients().skip_ids(connection.id.saturating_sub(1));
+    let shared = node.clients().add(address, core, connection.connected_ms, usize::MAX)?;
     shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
     let mut client = Box::new(Client::new(node.clone(), shared, simurgh_admin::dispatch));
     if detached::reattach(&mut client, connection.session, shards).is_none() {
@@ -163,18 +164,21 @@ fn reattach(
 impl Running {
     /// Ends the records that [`NodeImage::take_over`] began.
     pub fn end_mirror(&self) {
-        self.node.store.log.set_mirror(None, 0);
-        self.node.configuration.set_mirror(None);
+        self.node.store().log().set_mirror(None, 0);
+        self.node.configuration().set_mirror(None);
     }
 
     /// Ready when every core runs tasks, every shard can be held, and the append-only file has taken its records.
     pub async fn until_healthy(&self) {
-        let store = &self.node.store;
+        let store = self.node.store();
         self.pass_all_cores().await;
-        store.shards.until_requests_end().await;
-        let end = store.log.stream().end;
+        store.shards().until_requests_end().await;
+        let end = store.log().stream().end;
         let is_behind =
-            |stage| stage == AofStage::Failed || (stage == AofStage::On && store.log.kept(Promise::InForce) < end);
-        store.news.until(Topic::Log, || !store.log.status().refuses && !is_behind(store.log.status().stage)).await;
+            |stage| stage == AofStage::Failed || (stage == AofStage::On && store.log().kept(Promise::InForce) < end);
+        store
+            .news()
+            .until(Topic::Log, || !store.log().status().refuses && !is_behind(store.log().status().stage))
+            .await;
     }
 }

@@ -45,22 +45,22 @@ impl NodeImage {
         let mut store =
             Store::new(settings, &config, disk, allocator, core_count(&config)).map_err(StartError::Thread)?;
         store.set_hash_seed(hash_seed);
-        store.memory.measure_startup();
+        store.memory().measure_startup();
         Ok(Self::of(Arc::new(store)))
     }
 
     /// The image of a store that does not run, still without keys and clients.
     pub(super) fn of(store: Arc<Store>) -> Self {
-        let state = store.snapshots.status();
+        let state = store.snapshots().status();
         Self {
-            settings: store.configuration.current().settings.clone(),
-            shards: Shard::all(&store.layout),
-            stream: store.log.set_mirror(None, StreamTail::BACKLOG_BYTES_MAX),
+            settings: store.configuration().current().settings.clone(),
+            shards: Shard::all(store.layout()),
+            stream: store.log().set_mirror(None, StreamTail::BACKLOG_BYTES_MAX),
             aof: None,
             connections: Vec::new(),
             last_client_id: 0,
             last_save_s: state.last_save_s,
-            unsaved_changes: store.stats.changes.get().saturating_sub(state.changes_saved),
+            unsaved_changes: store.stats().changes.get().saturating_sub(state.changes_saved),
             store: store.clone(),
         }
     }
@@ -89,7 +89,7 @@ impl NodeImage {
             self.stream.ancestry.to_string().into_bytes(),
             number(self.stream.dropped_writes),
         ];
-        for (key, at_ms) in self.store.shards.context.local_expiries.all().iter().take(LOCAL_EXPIRIES_MAX) {
+        for (key, at_ms) in self.store.shards().context.local_expiries.all().iter().take(LOCAL_EXPIRIES_MAX) {
             counters.extend([number(key.database as u64), key.name.to_vec(), number(*at_ms)]);
         }
         let mut records = vec![
@@ -101,7 +101,7 @@ impl NodeImage {
         records.extend(self.aof.map(|ClosedAof { sealer, length, base_bytes, has_timestamps }| {
             record("aof", [sealer.position(), sealer.chain(), length, base_bytes, has_timestamps.into()].map(number))
         }));
-        for (script, is_evictable) in self.store.scripting.cache().all() {
+        for (script, is_evictable) in self.store.scripting().cache().all() {
             records.push(record("script", [script.source.to_vec(), number(is_evictable)]));
         }
         let connections = self.connections.iter().map(|it| (connection_record(it), Some(it.socket.as_fd())));
@@ -130,7 +130,7 @@ impl NodeImage {
                 while words.has_more() {
                     let database = words.number()?;
                     let key = LocalKey { database, name: words.word()?.into() };
-                    self.store.shards.context.local_expiries.note(key, Some(words.number()?));
+                    self.store.shards().context.local_expiries.note(key, Some(words.number()?));
                 }
             }
             ("aof", _) => {
@@ -144,7 +144,7 @@ impl NodeImage {
             }
             ("script", _) => {
                 let script = Arc::new(Script::new(&words.word()?).map_err(|_| words.malformed())?);
-                let (digest, mut cache) = (sha1_hex(&script.source), self.store.scripting.cache());
+                let (digest, mut cache) = (sha1_hex(&script.source), self.store.scripting().cache());
                 if words.flag()? { cache.keep_for_now(&digest, script) } else { cache.keep(&digest, script) }
             }
             ("connection", Some(socket)) => self.connections.push(read_connection(words, socket)?),

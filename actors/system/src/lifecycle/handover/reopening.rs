@@ -40,20 +40,20 @@ impl NodeImage {
         let engine = open_when_released(&options).await?;
         let mut starting = StartingNode::new(options, Some(&self.store), engine)?;
         let node = starting.node.clone();
-        node.store.pause.raise_fence(WriteFence::Upgrade);
-        let loaded = load_at_start(&node.store, &starting.config).await.map_err(StartError::from);
-        node.store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
+        node.store().pause().raise_fence(WriteFence::Upgrade);
+        let loaded = load_at_start(node.store(), &starting.config).await.map_err(StartError::from);
+        node.store().snapshots().count_from(self.last_save_s, time::wall_ms() / 1000);
         let aof = match loaded.and_then(|aof| starting.listen(Vec::new()).map(|()| aof)) {
             Ok(started) => started,
             Err(error) => {
                 // The next attempt must find the engine free.
-                node.store.close_engine().await;
+                node.store().close_engine().await;
                 return Err(error);
             }
         };
-        std::mem::swap(&mut *node.store.scripting.cache(), &mut *self.store.scripting.cache());
+        std::mem::swap(&mut *node.store().scripting().cache(), &mut *self.store.scripting().cache());
         if let Some(mirror) = sink.map(RecordMirror::to) {
-            node.store.configuration.set_mirror(Some(mirror));
+            node.store().configuration().set_mirror(Some(mirror));
         }
         Ok(starting.run(aof, lock))
     }

@@ -38,9 +38,9 @@ impl<'a> Standby<'a> {
     /// `store` is that of the image.
     pub fn start(store: &'a Arc<Store>, mut image: NodeImage) -> BoxFuture<'a, Result<Self, HandoverError>> {
         Box::pin(async move {
-            if store.engine.is_some() {
+            if store.engine().is_some() {
                 // The keys are only a cache of the files, which the other process is about to change.
-                let cache = std::mem::replace(&mut image.shards, Shard::all(&store.layout));
+                let cache = std::mem::replace(&mut image.shards, Shard::all(store.layout()));
                 core::spawn(blocking::run(move || drop(cache)));
             }
             let mut loader = Loader::start(store, std::mem::take(&mut image.shards)).await?;
