@@ -125,7 +125,7 @@ fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
     }
     let keys: usize = databases.values().sum();
     let MemoryReading { allocator: figures, resident_bytes, .. } = process_memory(node, entries as u64);
-    let used = figures.map_or(entries, |figures| node.used_memory(figures.allocated));
+    let used = figures.map_or(entries, |figures| node.stats().used_memory(figures.allocated));
     Picture {
         used,
         peak: node.store().memory().peak(used),

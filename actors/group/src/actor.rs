@@ -3,24 +3,29 @@
 //! Actions wait for the saves before them, while the actor goes on. Only if a save fails or does not end does the actor wait too.
 //! The node falls silent then, and the others take it for lost.
 
-use super::bus::{Bus, Dialers, Recognition};
+use super::bus::{Bus, Credentials, Recognition};
+use super::data_status::DataWatch;
+use super::dialers::Dialers;
 use super::host::GroupHost;
 use super::lease::Lease;
 use super::state_file::StateFile;
-use super::{agreed, relay, settings};
+use super::{agreed, former_primary, relay, settings};
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
 use simurgh_cluster::group::{
     Duty, GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, STATE_FILE, SavedState,
 };
 use simurgh_kernel::actor::{Actor, ChildTask};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, broadcast, oneshot};
 use simurgh_kernel::time::monotonic_ms;
 use simurgh_kernel::{core, random, sim_hooks, time};
 use simurgh_log::{Log, LogEvent};
 use simurgh_node::Node;
+use simurgh_node::registry::Clients;
 use simurgh_store::configuration::Configuration;
 use simurgh_store::control::group::{GroupHandle, GroupMessage, LoadedData, OrderOutcome};
+use simurgh_store::control::idleness::Idleness;
 use simurgh_store::control::pause::{Pause, WriteFence};
 use simurgh_store::control::shutdown::Shutdown;
 use simurgh_store::facts::GroupFact;
@@ -62,7 +67,11 @@ pub(super) struct GroupActor {
     shutdown: Arc<Shutdown>,
     replication: Arc<Replication>,
     is_cluster: bool,
-    host: GroupHost,
+    idleness: Arc<Idleness>,
+    clients: Arc<Clients>,
+    data: DataWatch,
+    host: Arc<dyn GroupHost>,
+    credentials: Arc<Lock<Credentials>>,
     controller: GroupController,
     lease: Lease,
     dialers: Dialers,
@@ -88,26 +97,28 @@ impl GroupActor {
         GroupArguments { node, settings, saved, listeners, file, entered, loaded, first }: GroupArguments,
     ) -> Self {
         let events = node.group().sentinel.lock().events.clone();
-        let mut host = GroupHost::new(node.clone(), entered);
+        let mut data = DataWatch::new(&node, entered);
         let mut loaded = Box::pin(until_loaded(node.clone(), loaded));
         let may_vote = saved.as_ref().is_some_and(SavedState::may_vote_while_loading);
         // Most starts are so quick that a run of its own for the load would gain nothing.
         match time::timeout(Duration::from_millis(settings.rules.timeout_ms / 4), &mut loaded).await {
-            Ok(found) => host.note_loaded(found),
-            Err(_) if !may_vote => host.note_loaded(loaded.await),
+            Ok(found) => data.begin(found),
+            Err(_) if !may_vote => data.begin(loaded.await),
             Err(_) => {
                 let actor = node.group().mailbox.clone();
                 core::spawn(async move { actor.send(GroupMessage::Loaded(loaded.await)) });
             }
         }
-        let status = host.data_status(file.progress());
+        let status = data.status(file.progress());
         let now_ms = monotonic_ms() as u64;
         let controller = GroupController::new(settings, saved, status, random::entropy_u64(), now_ms);
         if let Some((order, answer)) = first {
             node.group().mailbox.send(GroupMessage::Ordered(order, answer));
         }
         node.group().mailbox.send(GroupMessage::Tick);
-        let bus = Bus::new(node.clone(), controller.run(), Recognition::of(&controller));
+        let credentials =
+            Arc::new(Lock::new(Credentials { run: controller.run(), recognition: Recognition::of(&controller) }));
+        let bus = Bus::new(node.clone(), credentials.clone());
         start_tasks(&node, &bus, listeners);
         Self {
             timer: ChildTask::default(),
@@ -122,9 +133,13 @@ impl GroupActor {
             shutdown: node.store().shutdown().clone(),
             replication: node.store().replication().clone(),
             is_cluster: node.store().layout().hasher.is_for_cluster(),
-            host,
+            idleness: node.store().idleness().clone(),
+            clients: node.clients().clone(),
+            data,
+            credentials,
             controller,
-            dialers: Dialers::new(bus),
+            dialers: Dialers::new(bus.clone(), bus.patience()),
+            host: bus,
             events,
             waiting: BTreeMap::new(),
             last_ticket: 0,
@@ -141,15 +156,15 @@ impl Actor for GroupActor {
     async fn handle(&mut self, message: GroupMessage) {
         if self.may_sleep && !matches!(message, GroupMessage::Tick) {
             // What this message begins may need the next tick soon.
-            self.host.note_work();
+            self.idleness.note_work();
         }
         match message {
             GroupMessage::Tick => self.tick().await,
             GroupMessage::Happened(event) => _ = self.step(event).await,
             GroupMessage::Loaded(found) => {
-                self.host.note_loaded(found);
+                self.data.begin(found);
                 let _ = self.step(GroupEvent::Loaded).await;
-                self.dialers.set_run(self.controller.run());
+                self.credentials.lock().run = self.controller.run();
             }
             GroupMessage::Received(envelope, verdict) => {
                 _ = verdict.send(self.step(GroupEvent::Received(envelope)).await)
@@ -201,10 +216,20 @@ impl GroupActor {
         self.timer = if self.may_sleep {
             // Nobody can replace this node, and the next step renews the lease.
             self.pause.set_lease(None);
-            self.host.tick_unless_idle(pause)
+            self.tick_unless_idle(pause)
         } else {
             self.group.mailbox.send_after(pause, GroupMessage::Tick)
         };
+    }
+
+    /// Sends the actor a tick after `period`, or after a second if the node stays idle.
+    fn tick_unless_idle(&self, period: Duration) -> ChildTask {
+        let idleness = self.idleness.clone();
+        let group = self.group.clone();
+        ChildTask::spawn(async move {
+            idleness.pause(period).await;
+            group.mailbox.send_once(GroupMessage::Tick);
+        })
     }
 
     /// Whether the node leads a cluster of one, and calls no other node. Its ticks then detect no failure and send no heartbeat.
@@ -232,7 +257,7 @@ impl GroupActor {
         self.outwait_failing_disk().await;
         let saves = self.file.progress();
         self.release(saves.written);
-        let status = self.host.data_status(saves);
+        let status = self.data.status(saves);
         let mut verdict = Ok(());
         let mut step = Step::default();
         for action in self.controller.on(event, status, monotonic_ms() as u64) {
@@ -248,7 +273,7 @@ impl GroupActor {
                 step.actions.push(action);
             }
         }
-        self.dialers.set_recognition(Recognition::of(&self.controller));
+        self.credentials.lock().recognition = Recognition::of(&self.controller);
         step.view = self.controller.has_news().then(|| Arc::new(self.controller.view()));
         step.is_vetted = self.controller.is_vetted();
         step.may_stop = self.controller.may_stop();
@@ -351,7 +376,10 @@ impl GroupActor {
             return;
         };
         log_changes(&before, &view);
-        self.host.tell_clients(&before, &view);
+        if !self.is_cluster {
+            former_primary::dismiss_clients(&self.group, &self.clients, self.data.is_starting(), &before, &view);
+        }
+        self.host.publish_events(&before, &view);
         for event in sentinel::events(&before, &view, AskedPort::Sentinel) {
             // An error means that nobody listens.
             let _ = self.events.send(event);

@@ -18,18 +18,12 @@ use simurgh_kernel::time::monotonic_ms;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_store::control::group::GroupMessage;
-use simurgh_store::services;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const INCOMING_MAX: usize = 2 * NODES_MAX;
-/// Frames that wait for one peer. Later ones are dropped, as the network might do.
-const QUEUED_FRAMES: usize = 128;
-const DIALERS_MAX: usize = 2 * NODES_MAX;
 const READ_BYTES: usize = 4096;
 const PATIENCE_MIN: Duration = Duration::from_secs(1);
 /// The byte that tells a sender that its messages arrive is sent at most once in this time.
@@ -56,11 +50,17 @@ pub(super) enum BusError {
     Silent,
 }
 
+/// What the actor publishes for the handshakes of the bus.
+pub(super) struct Credentials {
+    /// Tells this process from earlier ones of the same node.
+    pub run: u64,
+    pub recognition: Recognition,
+}
+
 /// What the connections of a node share.
 pub(super) struct Bus {
     pub node: Arc<Node>,
-    run: AtomicU64,
-    recognition: Lock<Recognition>,
+    credentials: Arc<Lock<Credentials>>,
     pub timeout: Duration,
     incoming: Arc<Semaphore>,
     /// The lines that were logged, with the time.
@@ -83,20 +83,24 @@ pub(super) async fn send(stream: &mut (impl WriteExt + Unpin), bytes: &[u8]) -> 
 }
 
 impl Bus {
-    pub fn new(node: Arc<Node>, run: u64, recognition: Recognition) -> Arc<Self> {
+    pub fn new(node: Arc<Node>, credentials: Arc<Lock<Credentials>>) -> Arc<Self> {
         let live = node.configuration().current();
         Arc::new(Self {
             node,
-            run: run.into(),
-            recognition: Lock::new(recognition),
+            credentials,
             timeout: Duration::from_millis(live.config.group_timeout_ms),
             incoming: Arc::new(Semaphore::new(INCOMING_MAX)),
             complaints: Lock::default(),
         })
     }
 
+    /// How long a peer may take for one step.
+    pub fn patience(&self) -> Duration {
+        self.timeout.max(PATIENCE_MIN)
+    }
+
     pub async fn within<T, E: Into<BusError>>(&self, work: impl Future<Output = Result<T, E>>) -> Result<T, BusError> {
-        let outcome = time::timeout(self.timeout.max(PATIENCE_MIN), work).await;
+        let outcome = time::timeout(self.patience(), work).await;
         outcome.map_err(|_| BusError::Silent)?.map_err(Into::into)
     }
 
@@ -181,7 +185,7 @@ impl Bus {
     }
 
     /// Sends frames to one address until their channel is closed.
-    async fn dial(self: Arc<Self>, address: NodeAddress, mut frames: mpsc::Receiver<Bytes>) {
+    pub async fn dial(self: Arc<Self>, address: NodeAddress, mut frames: mpsc::Receiver<Bytes>) {
         let began_ms = monotonic_ms();
         while !frames.is_closed() {
             match self.within(self.introduce(&address)).await {
@@ -230,50 +234,5 @@ impl Bus {
             Ok(())
         };
         unless(unanswered, sending).await.unwrap_or(Ok(()))
-    }
-}
-
-/// The actor's side of the bus, with a task for each address that messages go to.
-pub(super) struct Dialers {
-    bus: Arc<Bus>,
-    /// Each with the time of its last use.
-    channels: BTreeMap<NodeAddress, (mpsc::Sender<Bytes>, i64)>,
-}
-
-impl Dialers {
-    pub fn new(bus: Arc<Bus>) -> Self {
-        Self { bus, channels: BTreeMap::new() }
-    }
-
-    pub fn set_run(&self, run: u64) {
-        self.bus.run.store(run, Relaxed);
-    }
-
-    pub fn set_recognition(&self, recognition: Recognition) {
-        *self.bus.recognition.lock() = recognition;
-    }
-
-    pub fn to(&mut self, address: NodeAddress) -> &mpsc::Sender<Bytes> {
-        if self.channels.len() >= DIALERS_MAX && !self.channels.contains_key(&address) {
-            let oldest = self.channels.iter().min_by_key(|(_, (_, used_ms))| *used_ms).map(|(old, _)| old.clone());
-            self.channels.retain(|known, _| Some(known) != oldest.as_ref());
-        }
-        let (channel, used_ms) = self.channels.entry(address).or_insert_with_key(|address| {
-            let (channel, frames) = mpsc::channel(QUEUED_FRAMES);
-            let dialling = self.bus.clone().dial(address.clone(), frames);
-            core::spawn(self.bus.node.store().supervisor().task(services::BUS_LINK, dialling));
-            (channel, 0)
-        });
-        *used_ms = monotonic_ms();
-        channel
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.channels.is_empty()
-    }
-
-    pub fn close_unused(&mut self) {
-        let since_ms = monotonic_ms() - self.bus.timeout.max(PATIENCE_MIN).as_millis() as i64;
-        self.channels.retain(|_, (channel, used_ms)| *used_ms >= since_ms && !channel.is_closed());
     }
 }

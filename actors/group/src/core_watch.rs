@@ -27,21 +27,25 @@ impl Probe {
     }
 }
 
-#[derive(Default)]
 pub(super) struct CoreWatch {
+    cores: Arc<Vec<Core>>,
     probes: Vec<Probe>,
     looks_at_ns: u64,
     busy_until_ns: u64,
 }
 
 impl CoreWatch {
+    pub fn new(cores: Arc<Vec<Core>>) -> Self {
+        let probes = cores.iter().map(|_| Probe::default()).collect();
+        Self { cores, probes, looks_at_ns: 0, busy_until_ns: 0 }
+    }
+
     /// Whether a core computes without a break, or did so within `stall_ms`. Members need that time to hear from it again.
-    pub fn is_busy(&mut self, cores: &[Core], stall_ms: u64) -> bool {
+    pub fn is_busy(&mut self, stall_ms: u64) -> bool {
         let now_ns = time::monotonic_ns();
         if now_ns >= self.looks_at_ns {
             self.looks_at_ns = time::monotonic_in((stall_ms / 6).cast_signed());
-            self.probes.resize_with(cores.len(), Probe::default);
-            for (probe, core) in self.probes.iter_mut().zip(cores) {
+            for (probe, core) in self.probes.iter_mut().zip(self.cores.iter()) {
                 if probe.look(core) {
                     self.busy_until_ns = time::monotonic_in(stall_ms.cast_signed());
                 }

@@ -10,8 +10,11 @@ use simurgh_kernel::time;
 use simurgh_log::{AofStage, CopyState, Log, LogProgress, Promise};
 use simurgh_node::Node;
 use simurgh_protocol::config::{Config, MaxMemoryPolicy};
+use simurgh_script_registry::Scripting;
+use simurgh_store::configuration::Configuration;
 use simurgh_store::control::group::LoadedData;
-use simurgh_store::persistence::Store;
+use simurgh_store::control::shutdown::Shutdown;
+use simurgh_store::persistence::DataHealth;
 use simurgh_store::role::{Replication, UpstreamStage};
 use std::sync::Arc;
 
@@ -33,8 +36,14 @@ impl StallWatch {
     }
 }
 
-#[derive(Default)]
 pub(super) struct DataWatch {
+    data: DataHealth,
+    log: Arc<Log>,
+    replication: Arc<Replication>,
+    configuration: Arc<Configuration>,
+    /// For the scripts that run.
+    scripting: Arc<Scripting>,
+    shutdown: Arc<Shutdown>,
     is_loaded: bool,
     /// Notified when the synced log has entered another epoch.
     entered: Arc<Notify>,
@@ -55,8 +64,32 @@ pub(super) struct DataWatch {
 }
 
 impl DataWatch {
-    pub fn new(entered: Arc<Notify>) -> Self {
-        Self { entered, ..Self::default() }
+    pub fn new(node: &Node, entered: Arc<Notify>) -> Self {
+        let store = node.store();
+        Self {
+            data: DataHealth::of(store),
+            log: store.log().clone(),
+            replication: store.replication().clone(),
+            configuration: node.configuration().clone(),
+            scripting: node.scripting().clone(),
+            shutdown: store.shutdown().clone(),
+            is_loaded: false,
+            entered,
+            syncs: StallWatch::default(),
+            writes: StallWatch::default(),
+            appended: 0,
+            cores: CoreWatch::new(node.cores().shared()),
+            had_keys: false,
+            synced: None,
+            last_write: None,
+            awaited: None,
+            load: Default::default(),
+        }
+    }
+
+    /// Whether the node's start has not ended yet.
+    pub fn is_starting(&self) -> bool {
+        self.data.is_loading()
     }
 
     pub fn begin(&mut self, loaded: LoadedData) {
@@ -65,26 +98,25 @@ impl DataWatch {
         self.synced = loaded.end;
     }
 
-    pub fn status(&mut self, node: &Node, saves: SaveProgress) -> DataStatus {
+    pub fn status(&mut self, saves: SaveProgress) -> DataStatus {
         if self.is_loaded {
-            self.follow_syncs(node);
+            self.follow_syncs();
         }
-        let (store, config) = (node.store(), &node.configuration().current().config);
-        self.had_keys |= store.log().status().copy != CopyState::Unknown;
-        let is_busy = !store.replication().is_replica()
-            && node.cores().get().is_some_and(|cores| self.cores.is_busy(cores, stall_ms(config.group_timeout_ms)));
-        let progress = store.log().progress();
+        let config = &self.configuration.current().config;
+        self.had_keys |= self.log.status().copy != CopyState::Unknown;
+        let is_busy = !self.replication.is_replica() && self.cores.is_busy(stall_ms(config.group_timeout_ms));
+        let progress = self.log.progress();
         DataStatus {
             synced: self.synced,
             has_keys: self.had_keys,
             is_cache: !config.append_only,
             is_idle: self.last_write.is_some_and(|offset| is_idle(&progress, offset)),
             is_commit_awaited: progress.is_commit_awaited,
-            link: link_of(node.store().replication()),
+            link: link_of(&self.replication),
             committed: progress.committed,
-            hindrance: self.hindrance(store, config),
-            has_long_script: node.scripting().running.longest_ms() > config.group_timeout_ms,
-            is_applying: is_busy || store.replication().is_applying(),
+            hindrance: self.hindrance(config),
+            has_long_script: self.scripting.running.longest_ms() > config.group_timeout_ms,
+            is_applying: is_busy || self.replication.is_applying(),
             is_saving: saves.is_saving(),
             save_ms: saves.write_ms(),
             priority: config.replication.priority,
@@ -94,27 +126,28 @@ impl DataWatch {
                 may_evict: config.max_memory_policy != MaxMemoryPolicy::NoEviction,
                 replicas_min: config.replication.replicas_min,
             },
-            load: self.load(node),
+            load: self.load(),
         }
     }
 
-    fn hindrance(&mut self, store: &Store, config: &Config) -> Option<Hindrance> {
+    fn hindrance(&mut self, config: &Config) -> Option<Hindrance> {
         let stall_ms = stall_ms(config.group_timeout_ms);
-        let scripts = &store.scripting().running;
-        let lacks_checkpoint = store.engine().is_some_and(|engine| engine.refusal(config).is_some());
+        let waited_ms = self.disk_waited_ms(stall_ms / 4);
+        let scripts = &self.scripting.running;
         let hindrances = [
-            (!self.is_loaded || store.is_unloaded(), Hindrance::Loading),
-            (store.log().status().refuses || store.fails_to_write_base(), Hindrance::LogFails),
-            (self.disk_waited_ms(store.log(), stall_ms / 4) > FailoverRules::of(config).sync_ms(), Hindrance::LogHangs),
+            (!self.is_loaded || self.data.is_unloaded(), Hindrance::Loading),
+            (self.data.does_log_fail(), Hindrance::LogFails),
+            (waited_ms > FailoverRules::of(config).sync_ms(), Hindrance::LogHangs),
             (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),
-            (store.shutdown().departure.is_announced(), Hindrance::Stopping),
-            (store.is_stopped_by_failed_save(config) || lacks_checkpoint, Hindrance::SnapshotFails),
+            (self.shutdown.departure.is_announced(), Hindrance::Stopping),
+            (self.data.do_snapshots_fail(config), Hindrance::SnapshotFails),
         ];
         hindrances.into_iter().find_map(|(applies, hindrance)| applies.then_some(hindrance))
     }
 
     /// With `appendfsync no`, a write may hang although nobody has asked for a sync.
-    fn disk_waited_ms(&mut self, log: &Log, gap_ms_max: u64) -> u64 {
+    fn disk_waited_ms(&mut self, gap_ms_max: u64) -> u64 {
+        let log = &self.log;
         let is_on = log.status().stage == AofStage::On;
         let written = log.kept(Promise::InForce);
         let LogProgress { syncs, wanted, .. } = log.progress();
@@ -124,37 +157,34 @@ impl DataWatch {
     }
 
     /// The figures are about a second old.
-    fn load(&mut self, node: &Node) -> NodeLoad {
+    fn load(&mut self) -> NodeLoad {
         let ((_, taken_ns, earlier), now_ns) = (self.load, time::monotonic_ns());
         let elapsed_ms = now_ns.saturating_sub(taken_ns) / 1_000_000;
         if elapsed_ms >= 1000 {
-            let commands = node.stats().total_commands_processed.get();
-            let measured = node.store().memory().allocated_bytes().map(|allocated| node.used_memory(allocated));
-            let memory_bytes = measured.unwrap_or_else(|| node.store().memory().used()) as u64;
+            let commands = self.data.commands();
+            let memory_bytes = self.data.memory_bytes();
             let commands_per_second = commands.saturating_sub(earlier).saturating_mul(1000) / elapsed_ms;
-            let keys = node.store().shards().context.last_visits.keys();
+            let keys = self.data.keys();
             self.load = (NodeLoad { keys, memory_bytes, commands_per_second }, now_ns, commands);
         }
         self.load.0
     }
 
-    fn follow_syncs(&mut self, node: &Node) {
-        let store = node.store();
-        let head = store.log().marked_head_unless_busy();
+    fn follow_syncs(&mut self) {
+        let head = self.log.marked_head_unless_busy();
         self.last_write = head.map(|head| head.last_write);
         self.appended = head.map_or(self.appended, |head| head.file_position);
         let head = head.and_then(|head| Some((head.place()?, head.file_position)));
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let (position, has_file) = (store.log().kept(Promise::Synced), store.log().status().stage.is_as_promised());
+        let (position, has_file) = (self.log.kept(Promise::Synced), self.log.status().stage.is_as_promised());
         let is_synced = |(_, awaited): &(LogPlace, u64)| has_file && *awaited <= position;
         if let Some((place, _)) = head.filter(is_synced).or(self.awaited.filter(is_synced)) {
             if self.synced.map(|known| known.end.epoch) != Some(place.end.epoch) {
                 self.entered.notify_one();
             }
             // A member that has given up its copy has a random id.
-            let is_lost =
-                self.synced.is_some_and(|known| known.group != place.group) && store.replication().is_replica();
-            let is_followed = store.replication().peers().member.is_some_and(|claim| claim.group == place.group);
+            let is_lost = self.synced.is_some_and(|known| known.group != place.group) && self.replication.is_replica();
+            let is_followed = self.replication.peers().member.is_some_and(|claim| claim.group == place.group);
             self.synced = if is_lost && !is_followed { self.synced } else { Some(place) };
             self.awaited = None;
         }

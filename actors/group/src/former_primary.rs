@@ -4,17 +4,24 @@
 //! when their connection ends, and would get `-READONLY` for ever.
 
 use simurgh_cluster::group::GroupView;
-use simurgh_node::Node;
+use simurgh_node::registry::Clients;
+use simurgh_store::control::group::GroupHandle;
 
 /// Follows a change of the view. Cluster clients need none of this, because they follow `-MOVED`.
-pub(super) fn dismiss_clients(node: &Node, before: &GroupView, now: &GroupView) {
+pub(super) fn dismiss_clients(
+    group: &GroupHandle,
+    clients: &Clients,
+    is_loading: bool,
+    before: &GroupView,
+    now: &GroupView,
+) {
     let is_replaced = before.last_primary == Some(before.own_id) && now.last_primary != Some(now.own_id);
-    if !is_replaced || node.store().layout().hasher.is_for_cluster() {
+    if !is_replaced {
         return;
     }
-    node.group().note_replaced();
+    group.note_replaced();
     // Clients that wait for the end of the load send no write that could be refused.
-    if node.store().loading().is_loading() {
-        node.clients().all().iter().filter(|client| !client.subscriptions.any()).for_each(|client| client.kill());
+    if is_loading {
+        clients.all().iter().filter(|client| !client.subscriptions.any()).for_each(|client| client.kill());
     }
 }

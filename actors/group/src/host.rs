@@ -1,58 +1,39 @@
-//! The few things that the group's actor asks of the node's data and clients. It reaches neither in any other way.
+//! The work that the group's actor can only order, because it needs the whole node.
 
-use super::data_status::DataWatch;
+use super::bus::Bus;
 use super::sentinel_port::route::tell_client_ports;
-use super::state_file::SaveProgress;
-use super::{former_primary, users};
-use simurgh_cluster::group::{DataStatus, GroupView, UserChanges};
-use simurgh_kernel::actor::ChildTask;
-use simurgh_kernel::sync::Notify;
-use simurgh_node::Node;
+use super::users;
+use bytes::Bytes;
+use simurgh_cluster::group::{GroupView, NodeAddress, UserChanges};
+use simurgh_kernel::core;
+use simurgh_kernel::sync::mpsc;
 use simurgh_node::observers::pubsub::Publisher;
-use simurgh_store::control::group::{GroupMessage, LoadedData};
+use simurgh_store::services;
 use std::sync::Arc;
-use std::time::Duration;
 
-pub(super) struct GroupHost {
-    node: Arc<Node>,
-    data: DataWatch,
+/// The actor knows only this trait, so it cannot reach the node behind it.
+pub(super) trait GroupHost: Send + Sync {
+    /// Starts a task that sends `frames` to `address`, until their channel is closed.
+    fn start_link(self: Arc<Self>, address: NodeAddress, frames: mpsc::Receiver<Bytes>);
+
+    /// Changes users as ACL SETUSER and ACL DELUSER do, which may close their connections.
+    fn set_users(&self, changes: &UserChanges);
+
+    /// Publishes Sentinel's events on the ports for clients, as PUBLISH does.
+    fn publish_events(&self, before: &Arc<GroupView>, now: &Arc<GroupView>);
 }
 
-impl GroupHost {
-    /// `entered` is notified when the synced log has entered another epoch.
-    pub fn new(node: Arc<Node>, entered: Arc<Notify>) -> Self {
-        Self { node, data: DataWatch::new(entered) }
+impl GroupHost for Bus {
+    fn start_link(self: Arc<Self>, address: NodeAddress, frames: mpsc::Receiver<Bytes>) {
+        let supervisor = self.node.store().supervisor().clone();
+        core::spawn(supervisor.task(services::BUS_LINK, self.dial(address, frames)));
     }
 
-    pub fn note_loaded(&mut self, found: LoadedData) {
-        self.data.begin(found);
-    }
-
-    pub fn data_status(&mut self, saves: SaveProgress) -> DataStatus {
-        self.data.status(&self.node, saves)
-    }
-
-    /// Wakes the timers of an idle node.
-    pub fn note_work(&self) {
-        self.node.store().idleness().note_work();
-    }
-
-    /// Sends the actor a tick after `period`, or after a second if the node stays idle.
-    pub fn tick_unless_idle(&self, period: Duration) -> ChildTask {
-        let node = self.node.clone();
-        ChildTask::spawn(async move {
-            node.store().idleness().pause(period).await;
-            node.group().mailbox.send_once(GroupMessage::Tick);
-        })
-    }
-
-    pub fn set_users(&self, changes: &UserChanges) {
+    fn set_users(&self, changes: &UserChanges) {
         users::put_in_force(&self.node, changes);
     }
 
-    /// Sends clients away from a former primary, and publishes Sentinel's events on their ports.
-    pub fn tell_clients(&self, before: &Arc<GroupView>, now: &Arc<GroupView>) {
-        former_primary::dismiss_clients(&self.node, before, now);
+    fn publish_events(&self, before: &Arc<GroupView>, now: &Arc<GroupView>) {
         tell_client_ports(&self.node, before, now, &Publisher::NODE);
     }
 }

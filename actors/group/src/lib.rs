@@ -9,12 +9,12 @@
 //! | `contact_file` | tells a backup whether the node is in step |
 //! | `lease` | holds writes back after a pause of the process |
 //! | `actor` | performs the controller's actions |
-//! | `host` | what the actor may ask of the node's data and clients |
+//! | `host` | the work that the actor may only order |
 //! | `data_status` | what the controller is told about the node's data |
 //! | `readiness` | whether this node is fit for clients |
 //! | `core_watch` | notices a command that keeps its thread |
 //! | `former_primary` | sends clients away that have come for the primary |
-//! | `bus` | connections between nodes |
+//! | `bus`, `dialers` | connections between nodes, and the actor's queues for them |
 //! | `relay` | Pub/Sub messages for other nodes of a cluster |
 //! | `sentinel_port` | a port that speaks only Sentinel's commands |
 //! | `agreed` | the durability and the format that the map puts in force |
@@ -32,6 +32,7 @@ mod bus;
 mod contact_file;
 mod core_watch;
 mod data_status;
+mod dialers;
 mod epoch_file;
 mod former_primary;
 mod host;

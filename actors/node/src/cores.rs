@@ -27,6 +27,11 @@ impl ServingCores {
         self.started.get().map(|cores| cores.as_slice())
     }
 
+    /// A handle to all of them, for an actor.
+    pub fn shared(&self) -> Arc<Vec<Core>> {
+        self.started.get().expect("the cores start before any actor").clone()
+    }
+
     /// The number of the core for a new connection. `turn` goes round those in use.
     pub fn for_connection(&self, turn: usize) -> usize {
         turn % self.in_use.load(Relaxed)

@@ -267,11 +267,6 @@ impl Node {
         self.clients.uncount_memory(shared);
         self.observers.forget(shared);
     }
-
-    /// `used_memory`: the `allocated` bytes without the latency histograms, which do not count against `maxmemory` either.
-    pub fn used_memory(&self, allocated: usize) -> usize {
-        allocated.saturating_sub(self.stats.commands.histogram_bytes())
-    }
 }
 
 /// Removes the client from the node's registry however its connection ends.

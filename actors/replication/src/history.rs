@@ -7,11 +7,18 @@ use super::LinkError;
 use simurgh_cluster::group::GroupId;
 use simurgh_log::{Ancestry, LogEvent, StreamEvent, StreamHead};
 use simurgh_storage::lineage::ReplicationId;
+use simurgh_store::control::shutdown::Shutdown;
 use simurgh_store::persistence::Store;
+use simurgh_store::role::Replication;
 
 /// Fails if a link of `epoch` may no longer change anything. The answer lasts for as long as the shards stay suspended.
 pub(super) fn check_epoch(store: &Store, epoch: u64) -> Result<(), LinkError> {
-    if store.replication().epoch() == epoch && !store.shutdown().is_asked() { Ok(()) } else { Err(LinkError::Killed) }
+    if is_current(store.replication(), store.shutdown(), epoch) { Ok(()) } else { Err(LinkError::Killed) }
+}
+
+/// Whether a link of `epoch` may still change anything.
+pub(super) fn is_current(replication: &Replication, shutdown: &Shutdown, epoch: u64) -> bool {
+    replication.epoch() == epoch && !shutdown.is_asked()
 }
 
 async fn change<R>(store: &Store, epoch: u64, step: impl FnOnce() -> R) -> Result<R, LinkError> {

@@ -3,6 +3,7 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `role` | the role's actor: changes of role, the duties that a group assigns, and a primary's timers |
+//! | `node_tasks` | starts that actor, and the tasks that it orders |
 //! | `slots` | the slots that a cluster assigns, and their migration |
 //! | `member_feed`, `member_link` | the two ends of the link to a member of a group |
 //! | `replica_link`, `replica_task` | a primary's connection to one replica, and its task |
@@ -44,6 +45,7 @@ mod member_feed;
 mod member_link;
 mod migration;
 mod needed_commands;
+mod node_tasks;
 pub mod outgoing;
 mod parse_ahead;
 mod payload;
@@ -59,6 +61,7 @@ mod switchover;
 mod undo;
 
 pub use migration::Migration;
+pub use node_tasks::start_role;
 pub use outgoing::{admits_members, password_of};
 pub use replica_task::{ReplicaConnection, adopt_replica};
 pub use switchover::switch_over;

@@ -22,9 +22,9 @@ use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
-use simurgh_store::persistence::Store;
 use simurgh_store::persistence::cut_note::CutNote;
 use simurgh_store::persistence::unload::{find_offset, load_files, put_back, settle_files, unload, until_freed};
+use simurgh_store::persistence::{DataFolder, Store};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -108,7 +108,7 @@ impl Rewound {
         };
         planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
         let note = CutNote { end, id: origin.id, offset: origin.offset };
-        let is_noted = store.files().kept.note_cut(store, note).await;
+        let is_noted = store.files().kept.note_cut(&DataFolder::of(store), note).await;
         RoleState::of(node).hear_primary(epoch, PrimaryNews::LoadedFiles);
         let before_cut = [store.log().bytes_before(self.fork), self.select].concat();
         replace_data(node, epoch, loaded, Some(origin)).await?;

@@ -1,14 +1,19 @@
 //! Starts and ends the log writer. Gives it and the stream's readers what they need of the store: the manifest, the kept
 //! increments, the rewrites and the counters.
 
-use crate::news::Topic;
+use crate::control::idleness::Idleness;
+use crate::control::pause::Pause;
+use crate::control::shutdown::{Shutdown, fail_node};
+use crate::news::{News, Topic};
 use crate::persistence::manifest_file::{
     ManifestInstalled, current_manifest, install_manifest, install_manifest_in_steps, manifest_unsynced,
 };
 use crate::persistence::snapshotter::SnapshotJob;
-use crate::persistence::snapshotter::room::DiskRoom;
-use crate::persistence::{AofLocation, Store, write_new};
+use crate::persistence::snapshotter::room::RoomMeter;
+use crate::persistence::{AofLocation, DataFolder, Store, write_new};
+use crate::role::Replication;
 use crate::services;
+use crate::stats::Stats;
 use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
@@ -34,14 +39,14 @@ const SERVICES: WriterServices =
 
 /// Starts the writer on `thread`, for the records of `cores`. It goes on in `file`, at the position of `sealer`.
 pub fn start_writer(
-    store: &Arc<Store>,
+    store: &Store,
     config: &Config,
     (file, sealer): (Option<LogFile>, Sealer),
     thread: &Core,
     cores: &[Core],
 ) {
     let has_file = file.is_some();
-    let writer = LogWriter::new(store.log.clone(), Arc::new(Host(store.clone())), file, sealer);
+    let writer = LogWriter::new(store.log.clone(), Arc::new(Host::of(store)), file, sealer);
     store.log.tell(LogEvent::ModeSet(mode_of(config)));
     store.set_timestamps(config.aof_tells_time);
     store.aof_loaded(has_file);
@@ -93,67 +98,104 @@ impl LogFiles for Store {
     }
 }
 
-struct Host(Arc<Store>);
+/// All that the log writer may reach.
+struct Host {
+    folder: DataFolder,
+    room: RoomMeter,
+    hasher: KeyHasher,
+    replication: Arc<Replication>,
+    shutdown: Arc<Shutdown>,
+    idleness: Arc<Idleness>,
+    pause: Arc<Pause>,
+    stats: Arc<Stats>,
+    news: Arc<News>,
+}
+
+impl Host {
+    fn of(store: &Store) -> Self {
+        Self {
+            folder: DataFolder::of(store),
+            room: RoomMeter::of(store),
+            hasher: store.layout.hasher.clone(),
+            replication: store.replication.clone(),
+            shutdown: store.shutdown.clone(),
+            idleness: store.idleness.clone(),
+            pause: store.pause.clone(),
+            stats: store.stats.clone(),
+            news: store.news.clone(),
+        }
+    }
+
+    /// Records LATENCY events under Redis's names. A write and its sync are one submission, so both get the total time.
+    fn count_write(&self, nanos: u64, has_records: bool, sync: Sync, event: &'static str) {
+        self.stats.log_ns.add(nanos);
+        let histogram = if sync == Sync::Data { &self.stats.aof_syncs } else { &self.stats.aof_writes };
+        histogram.add(nanos);
+        if has_records {
+            self.stats.note_latency(&self.folder.configuration, "aof-write", nanos);
+        }
+        self.stats.note_latency(&self.folder.configuration, event, nanos);
+    }
+}
 
 impl WriterHost for Host {
     fn disk(&self) -> &dyn Disk {
-        self.0.disk.as_ref()
+        self.folder.disk.as_ref()
     }
 
     fn folder(&self) -> String {
-        AofLocation::of(&self.0).folder
+        self.folder.location().folder
     }
 
     fn hasher(&self) -> &KeyHasher {
-        &self.0.layout.hasher
+        &self.hasher
     }
 
     fn is_replica(&self) -> bool {
-        self.0.replication.is_replica()
+        self.replication.is_replica()
     }
 
     fn is_stopping(&self) -> bool {
-        self.0.shutdown.is_asked()
+        self.shutdown.is_asked()
     }
 
     fn is_idle(&self) -> bool {
-        self.0.idleness().is_idle()
+        self.idleness.is_idle()
     }
 
     fn until_work(&self) -> HostFuture<'_, ()> {
-        Box::pin(self.0.idleness().until_work())
+        Box::pin(self.idleness.until_work())
     }
 
     fn rewrite(&self) -> RewriteState {
-        let status = self.0.snapshots.status();
+        let status = self.folder.snapshots.status();
         RewriteState { is_running: status.is_active(SnapshotJob::Rewrite), is_expected: status.expects_rewrite() }
     }
 
     fn base_bytes(&self) -> u64 {
-        self.0.files.bytes_at_base()
+        self.folder.files.bytes_at_base()
     }
 
     fn report(&self, report: WriterReport) {
-        let store = &*self.0;
         match report {
-            WriterReport::Length(bytes) => store.files.aof_size.store(bytes, Relaxed),
+            WriterReport::Length(bytes) => self.folder.files.aof_size.store(bytes, Relaxed),
             WriterReport::Wrote { nanos, has_records, mode, sync, is_beside_sync } => {
                 let event = match sync {
                     Sync::Data if mode == FsyncMode::Always => "aof-fsync-always",
                     Sync::No if !is_beside_sync => "aof-write-alone",
                     Sync::Data | Sync::No => "aof-write-pending-fsync",
                 };
-                count_write(store, nanos, has_records, sync, event);
+                self.count_write(nanos, has_records, sync, event);
             }
-            WriterReport::Synced { nanos } => store.stats.aof_syncs.add(nanos),
-            WriterReport::Refuses(refuses) => store.pause.note_log_refusal(refuses),
-            WriterReport::RewriteNeeded => store.snapshots.rewrite_soon(),
-            WriterReport::RewriteVoid => _ = store.snapshots.cancel(SnapshotJob::Rewrite),
+            WriterReport::Synced { nanos } => self.stats.aof_syncs.add(nanos),
+            WriterReport::Refuses(refuses) => self.pause.note_log_refusal(refuses),
+            WriterReport::RewriteNeeded => self.folder.snapshots.rewrite_soon(),
+            WriterReport::RewriteVoid => _ = self.folder.snapshots.cancel(SnapshotJob::Rewrite),
         }
     }
 
     fn measure_room(&self, group_bytes: u64) -> HostFuture<'_, Option<RoomAdvice>> {
-        Box::pin(async move { DiskRoom::measure(&self.0, group_bytes).await.map(|room| room.advice()) })
+        Box::pin(self.room.advise(group_bytes))
     }
 
     fn begin_increment<'a>(
@@ -163,79 +205,68 @@ impl WriterHost for Host {
         old_length: u64,
         after_sync: &'a (dyn Fn() + std::marker::Sync),
     ) -> HostFuture<'a, Result<(LogFile, NextIncrement), String>> {
-        Box::pin(begin_increment(&self.0, sealer, starts, old_length, after_sync))
+        Box::pin(begin_increment(&self.folder, sealer, starts, old_length, after_sync))
     }
 
     fn note_orderly_stop(&self, position: u64) -> HostFuture<'_, ()> {
-        Box::pin(note_orderly_stop(&self.0, position))
+        Box::pin(note_orderly_stop(&self.folder, &self.news, position))
     }
 
     fn fail(&self, why: String) -> HostFuture<'_, ()> {
         Box::pin(async move {
-            self.0.fail(&why).await;
+            fail_node(&why);
         })
     }
 }
 
-/// Records LATENCY events under Redis's names. A write and its sync are one submission, so both get the total time.
-fn count_write(store: &Store, nanos: u64, has_records: bool, sync: Sync, event: &'static str) {
-    store.stats.log_ns.add(nanos);
-    let histogram = if sync == Sync::Data { &store.stats.aof_syncs } else { &store.stats.aof_writes };
-    histogram.add(nanos);
-    if has_records {
-        store.stats.note_latency(&store.configuration, "aof-write", nanos);
-    }
-    store.stats.note_latency(&store.configuration, event, nanos);
-}
-
 async fn begin_increment(
-    store: &Store,
+    folder: &DataFolder,
     sealer: Sealer,
     starts: bool,
     old_length: u64,
     after_sync: &(dyn Fn() + std::marker::Sync),
 ) -> Result<(LogFile, NextIncrement), String> {
-    let place = AofLocation::of(store);
-    let mut manifest = current_manifest(store, &place).await.map_err(|error| error.to_string())?;
+    let place = folder.location();
+    let mut manifest = current_manifest(folder, &place).await.map_err(|error| error.to_string())?;
     let increment = manifest.next_increment(&place.prefix, Some(sealer.position()));
     let path = if starts { place.path(&temporary_name(&increment.name)) } else { place.path(&increment.name) };
     let mut start = Vec::new();
     sealer.write_start(&mut start);
-    let file = write_new(store.disk.as_ref(), &path, start).await.map_err(|error| error.to_string())?;
+    let file = write_new(folder.disk.as_ref(), &path, start).await.map_err(|error| error.to_string())?;
     if let Some(last) = manifest.increments().last() {
-        store.disk.inherit_mode(&path, &place.path(&last.name));
+        folder.disk.inherit_mode(&path, &place.path(&last.name));
     }
     after_sync();
     if !starts {
-        manifest.lineage = Some(store.log.head().lineage);
+        manifest.lineage = Some(folder.log.head().lineage);
         manifest.push_increment(increment.clone()).map_err(|fault| format!("{path}: {fault}"))?;
-        match install_manifest_in_steps(store.disk.as_ref(), &place, &manifest, after_sync).await {
+        match install_manifest_in_steps(folder.disk.as_ref(), &place, &manifest, after_sync).await {
             ManifestInstalled::Yes => {
                 // Whoever holds the lock must see the last increment with its own length.
-                let mut in_force = store.files.manifest.lock();
+                let mut in_force = folder.files.manifest.lock();
                 *in_force = Some(manifest);
-                store.files.aof_size.store(file.length(), Relaxed);
+                folder.files.aof_size.store(file.length(), Relaxed);
             }
             ManifestInstalled::No(error) => {
-                let _ = store.disk.unlink(&path).await;
+                let _ = folder.disk.unlink(&path).await;
                 return Err(error.to_string());
             }
-            ManifestInstalled::Unknown(error) => store.fail(&manifest_unsynced(&error)).await,
+            ManifestInstalled::Unknown(error) => fail_node(&manifest_unsynced(&error)),
         }
     }
-    store.files.aof_earlier_size.fetch_add(old_length, Relaxed);
-    store.files.aof_size.store(file.length(), Relaxed);
+    folder.files.aof_earlier_size.fetch_add(old_length, Relaxed);
+    folder.files.aof_size.store(file.length(), Relaxed);
     Ok((file, NextIncrement { increment, is_named: !starts }))
 }
 
-async fn note_orderly_stop(store: &Store, position: u64) {
-    store.snapshots.cancel(SnapshotJob::Rewrite);
-    let has_ended = || !store.snapshots.status().is_active(SnapshotJob::Rewrite);
-    let is_at_rest = time::timeout(PATIENCE, store.news.until(Topic::State, has_ended)).await.is_ok();
-    let Some(mut manifest) = store.files.manifest().clone().filter(|_| is_at_rest) else { return };
-    manifest.lineage = Some(store.log.head().lineage);
+async fn note_orderly_stop(folder: &DataFolder, news: &News, position: u64) {
+    folder.snapshots.cancel(SnapshotJob::Rewrite);
+    let has_ended = || !folder.snapshots.status().is_active(SnapshotJob::Rewrite);
+    let is_at_rest = time::timeout(PATIENCE, news.until(Topic::State, has_ended)).await.is_ok();
+    let Some(mut manifest) = folder.files.manifest().clone().filter(|_| is_at_rest) else { return };
+    manifest.lineage = Some(folder.log.head().lineage);
     manifest.set_end(Some(position));
-    if let Err(error) = install_manifest(store.disk.as_ref(), &AofLocation::of(store), &manifest).await.or_error() {
+    if let Err(error) = install_manifest(folder.disk.as_ref(), &folder.location(), &manifest).await.or_error() {
         tracing::warn!(
             "The orderly stop could not be noted in the manifest: {error}. No data is lost; the next start takes a new replication id"
         );

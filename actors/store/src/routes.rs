@@ -76,16 +76,16 @@ pub struct ExportProgress {
     pub bytes_sent: u64,
 }
 
-/// Empty outside cluster mode.
-#[derive(Debug, Default)]
+/// Empty outside cluster mode. A clone is a handle to the same table.
+#[derive(Clone, Debug, Default)]
 pub struct SlotTable {
     /// [`Routes::served`], by the keyspace's slots.
-    served: Box<[AtomicBool]>,
-    routes: Lock<Option<Arc<Routes>>>,
-    exports: Lock<BTreeMap<u64, ExportProgress>>,
+    served: Arc<[AtomicBool]>,
+    routes: Arc<Lock<Option<Arc<Routes>>>>,
+    exports: Arc<Lock<BTreeMap<u64, ExportProgress>>>,
     /// Incoming slots that another node may already know as this group's.
-    expected: Lock<SlotSet>,
-    strays: Lock<SlotSet>,
+    expected: Arc<Lock<SlotSet>>,
+    strays: Arc<Lock<SlotSet>>,
 }
 
 impl SlotTable {

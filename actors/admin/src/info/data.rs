@@ -63,8 +63,8 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
         lines.field("aof_current_size", size);
         lines.field("aof_base_size", node.store().files().bytes_at_base());
         lines.field("aof_kept_size", node.store().files().kept.bytes());
-        lines.field("aof_oldest_restorable_time", node.store().files().kept.oldest_restorable_s(node.store()));
-        lines.field("aof_retention_shortfall_sec", node.store().files().kept.shortfall_s(node.store()));
+        lines.field("aof_oldest_restorable_time", node.store().files().kept.oldest_restorable_s(node.store().log()));
+        lines.field("aof_retention_shortfall_sec", node.store().files().kept.shortfall_s(node.configuration()));
         lines.field("aof_pending_rewrite", u8::from(state.rewrite_scheduled));
         lines.field("aof_buffer_length", backlog);
         lines.field("aof_pending_bio_fsync", 0);

@@ -108,7 +108,7 @@ impl Bus {
             if strong.is_empty() && weak.is_empty() {
                 return Err(BusError::Refused(IS_FAR));
             }
-            let recognition = *self.recognition.lock();
+            let recognition = self.credentials.lock().recognition;
             strong.extend(recognition.secret());
             weak.retain(|_| recognition.trusts_ids);
         }
@@ -125,7 +125,7 @@ impl Bus {
         if let Some(secret) = group_secret(node) {
             return Ok(vec![secret]);
         }
-        let recognition = *self.recognition.lock();
+        let recognition = self.credentials.lock().recognition;
         // An open server may have taken a peer's address.
         let may_skip_password = peer.is_near || cluster_password(node).is_none();
         let is_open = may_skip_password && !peer.needs_login;
@@ -147,7 +147,7 @@ impl Bus {
             return Ok(());
         }
         // The node has just started, or its group has just got its secret. A node of the map connects again.
-        let trusts_ids = self.recognition.lock().trusts_ids;
+        let trusts_ids = self.credentials.lock().recognition.trusts_ids;
         let map = self
             .node
             .group()

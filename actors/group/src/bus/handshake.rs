@@ -8,7 +8,6 @@ use simurgh_cluster::group::{NodeAddress, VersionRange};
 use simurgh_kernel::net::{Address, NetStream, ReadExt};
 use simurgh_kernel::random;
 use simurgh_protocol::config::HostPort;
-use std::sync::atomic::Ordering::Relaxed;
 
 fn greeting(encryption: Encryption) -> Greeting {
     let mut challenge = [0; CHALLENGE_BYTES];
@@ -46,8 +45,8 @@ impl Bus {
             secrets.iter().map(|(secret, standing)| (Handshake { secret, dialer, acceptor }, *standing));
         let proved = handshakes.find(|(handshake, _)| handshake.check(Side::Dialer, &proof).is_ok());
         let (handshake, standing) = proved.ok_or_else(|| peer.mismatch(&self.node))?;
-        send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &self.run.load(Relaxed).to_le_bytes()].concat())
-            .await?;
+        let run = self.credentials.lock().run;
+        send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &run.to_le_bytes()].concat()).await?;
         Ok((stream, agreement, standing))
     }
 

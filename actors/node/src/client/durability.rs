@@ -168,7 +168,7 @@ impl Acknowledged {
     /// Waits until the condition holds, the timeout passes, or the node stops.
     pub async fn reached(&self, node: &Node, client: &ClientShared) {
         if self.replicas > 0 {
-            node.store.request_acks(self.offset);
+            node.store.acks().request(self.offset);
         }
         if self.local {
             node.store.log().want(client.core(), Wish::Synced(self.position));

@@ -22,7 +22,10 @@ pub(super) fn change_role(role: &RoleHandles, held: &AllShards<'_>, event: RoleE
     let was_primary = !role.replication.is_replica();
     let actions = role.state.advance(event);
     for action in actions.iter().filter(|action| matches!(action, RoleAction::Follow(_) | RoleAction::TakeWrites)) {
-        role.data.enter_epoch(held, *action == RoleAction::TakeWrites);
+        role.acks.forget();
+        if *action == RoleAction::TakeWrites {
+            role.replacement.give_up(held);
+        }
     }
     for action in actions {
         perform(role, action);

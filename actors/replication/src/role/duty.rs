@@ -2,6 +2,7 @@
 
 use super::change::{change_role, redirect_waits};
 use super::handles::RoleHandles;
+use super::tasks::NodeTasks;
 use super::urgent_hold::hold_for_group;
 use crate::CORE;
 use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, Members, NodeId, Quorum};
@@ -25,7 +26,8 @@ pub(super) struct DutyKeeper {
 }
 
 impl DutyKeeper {
-    pub async fn take_on(&mut self, role: &Arc<RoleHandles>, Assignment { group, node: id, duty }: Assignment) {
+    pub async fn take_on(&mut self, role: &Arc<RoleHandles>, tasks: &dyn NodeTasks, assignment: Assignment) {
+        let Assignment { group, node: id, duty } = assignment;
         self.report = None;
         let mut held = loop {
             {
@@ -33,12 +35,12 @@ impl DutyKeeper {
                 // A promise needs whole files, and a file that has failed is rewritten from memory.
                 let needs_data =
                     matches!(duty, Duty::Lead { .. } | Duty::Idle) || role.log.status().stage != AofStage::On;
-                if !(role.data.is_unloaded() && needs_data) {
+                if !(role.replacement.is_unloaded() && needs_data) {
                     break held;
                 }
                 stop_writing(role, &held, RoleEvent::GroupWaits, None);
             }
-            if role.data.load_again(&role.state).await.is_err() {
+            if tasks.load_member().await.is_err() {
                 return;
             }
         };
@@ -126,7 +128,7 @@ fn lead(
     members: &Members,
     is_unanimous: bool,
 ) {
-    assert!(!role.data.is_unloaded(), "a primary has its data");
+    assert!(!role.replacement.is_unloaded(), "a primary has its data");
     role.state.claim_epoch(None);
     change_role(role, held, RoleEvent::GroupLeads);
     let after = role.log.head().place();

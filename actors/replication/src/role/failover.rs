@@ -17,7 +17,7 @@ pub(super) async fn advance_failover(role: &RoleHandles) {
     let is_late = order.deadline_ns.is_some_and(|deadline_ns| time::monotonic_ns() >= deadline_ns);
     match caught_up(role, &order).map(RoleEvent::TargetReady).or(is_late.then_some(RoleEvent::FailoverTimedOut)) {
         Some(event) => change_role(role, &held, event),
-        None => role.data.request_acks(role.log.head().last_write),
+        None => role.acks.request(role.log.head().last_write),
     }
 }
 

@@ -22,7 +22,7 @@ impl Heartbeat {
             return None;
         }
         role.pause.check_lease();
-        role.data.index_end();
+        role.files.index_end(&role.log);
         let (live, peers) = (role.configuration.current(), role.replication.peers());
         let config = &live.config.replication;
         if peers.replicas.is_empty() {

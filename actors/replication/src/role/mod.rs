@@ -7,14 +7,13 @@
 //! | `state` | the machine and the links, which it publishes as `Replication` |
 //! | `news` | what the links tell it |
 //! | `provenance` | whether a full sync may replace the data without a copy |
-//! | `handles`, `children` | what the actor may reach, and the tasks that it starts |
+//! | `handles`, `tasks` | what the actor may reach, and the work that it may only order |
 //! | `change` | performs the machine's actions |
 //! | `duty`, `urgent_hold` | the role that a group assigns, and the suspension of the shards for it |
 //! | `failover` | the wait of a FAILOVER for its target |
 //! | `heartbeat` | PINGs, and the lifetime of the backlog |
 
 pub(crate) mod change;
-mod children;
 pub(crate) mod duty;
 mod failover;
 pub(crate) mod handles;
@@ -22,19 +21,20 @@ mod heartbeat;
 pub(crate) mod news;
 pub(crate) mod provenance;
 pub(crate) mod state;
+pub(crate) mod tasks;
 pub(crate) mod urgent_hold;
 
+use crate::history::is_current;
+use crate::slots::SlotKeeper;
 use change::change_role;
-use children::Children;
 use duty::DutyKeeper;
 use failover::{advance_failover, watch_failover};
 use handles::RoleHandles;
 use heartbeat::Heartbeat;
 use simurgh_cluster::role::{Role, RoleEvent};
-use simurgh_kernel::actor::{Actor, ChildTask};
+use simurgh_kernel::actor::{Actor, ChildTask, Supervisor};
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_node::Node;
-use simurgh_node::client::Dispatch;
 use simurgh_node::role::RoleOwner;
 use simurgh_store::news::Topic;
 use simurgh_store::role::{RoleMessage, RolePublisher};
@@ -42,10 +42,14 @@ use simurgh_store::services;
 use simurgh_store::shard::AllShards;
 use state::RoleState;
 use std::sync::Arc;
+use tasks::NodeTasks;
 
 struct RoleActor {
     role: Arc<RoleHandles>,
-    children: Children,
+    tasks: Arc<dyn NodeTasks>,
+    /// The link to the primary, and the epoch of the role that it serves.
+    link: Option<(u64, ChildTask)>,
+    slots: SlotKeeper,
     timer: Option<ChildTask>,
     heartbeat: Heartbeat,
     duties: DutyKeeper,
@@ -57,17 +61,25 @@ pub fn new_owner(publisher: RolePublisher) -> Arc<dyn RoleOwner> {
 }
 
 /// Starts the actor on `core`.
-pub fn start(node: &Arc<Node>, dispatch: Dispatch, core: &Core) {
+pub(crate) fn start(
+    role: RoleHandles,
+    slots: SlotKeeper,
+    tasks: Arc<dyn NodeTasks>,
+    supervisor: &Arc<Supervisor>,
+    core: &Core,
+) {
+    let state = role.state.clone();
     let actor = RoleActor {
-        role: Arc::new(RoleHandles::of(node)),
-        children: Children::new(node.clone(), dispatch),
+        role: Arc::new(role),
+        tasks,
+        link: None,
+        slots,
         timer: None,
         heartbeat: Heartbeat::default(),
         duties: DutyKeeper::default(),
     };
-    let mailbox = RoleState::of(node).mailbox();
-    mailbox.send_once(RoleMessage::RoleChanged);
-    core.spawn(node.store().supervisor().actor(services::ROLE, mailbox, async { actor }));
+    state.mailbox().send_once(RoleMessage::RoleChanged);
+    core.spawn(supervisor.actor(services::ROLE, state.mailbox(), async { actor }));
 }
 
 /// Handles an event in the sender's thread. REPLICAOF must change the role before it answers, also inside a transaction, and a group
@@ -84,24 +96,25 @@ impl Actor for RoleActor {
         let is_news = !matches!(message, RoleMessage::Tick);
         match message {
             RoleMessage::Tick | RoleMessage::BacklogStarted => {}
-            RoleMessage::RoleChanged => self.children.renew_link(),
+            RoleMessage::RoleChanged => self.renew_link(),
             RoleMessage::TakeoverAnswered(epoch, event, _done) => {
                 let all = role.shards.suspend().await;
-                if role.data.is_current(epoch) {
+                if is_current(&role.replication, &role.shutdown, epoch) {
                     change_role(&role, &all, event);
                 }
             }
-            RoleMessage::BatchAbandoned => role.data.restore_copy().await,
+            RoleMessage::BatchAbandoned => self.tasks.restore_copy().await,
             RoleMessage::DutyAssigned(assignment) => {
                 // The duty may load the data, and the old link must not load a second copy beside it.
-                if role.data.is_unloaded() {
-                    self.children.end_link();
+                if role.replacement.is_unloaded() {
+                    self.link = None;
                 }
-                self.duties.take_on(&role, assignment).await;
-                self.children.review_slots().await;
+                self.duties.take_on(&role, &*self.tasks, assignment).await;
+                self.slots.review(&role, &*self.tasks).await;
             }
             RoleMessage::SlotsAssigned(assignment) => {
-                self.children.assign_slots(&role, assignment).await;
+                self.slots.assign(&role, &*self.tasks, assignment).await;
+                self.slots.review(&role, &*self.tasks).await;
             }
             RoleMessage::Answer(client, outcome) => _ = client.send(outcome),
         }
@@ -113,6 +126,16 @@ impl Actor for RoleActor {
 }
 
 impl RoleActor {
+    /// Ends the link of an earlier epoch, and starts that of the present one.
+    fn renew_link(&mut self) {
+        let replication = &self.role.replication;
+        let has_primary = matches!(replication.peers().role(), Role::Replica(_) | Role::Handing { .. });
+        self.link.take_if(|(served, _)| !has_primary || *served != replication.epoch());
+        if self.link.is_none() {
+            self.link = self.tasks.start_link();
+        }
+    }
+
     /// Does what is due on a primary, and sets the timer for the next time. A node without replicas has no timer.
     async fn run_timers(&mut self) {
         let present = self.role.replication.peers().role().clone();

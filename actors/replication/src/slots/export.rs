@@ -28,7 +28,7 @@ const INTERRUPTED: &str = "the source was not the primary for a while";
 
 /// Sends the migration of this number. It `is_interrupted` if an earlier task for it was ended.
 #[tracing::instrument(level = "debug", name = "migration", skip(node, is_interrupted))]
-pub(super) async fn run(node: Arc<Node>, number: u64, is_interrupted: bool) {
+pub(crate) async fn run(node: Arc<Node>, number: u64, is_interrupted: bool) {
     if let Some(migration) = node.slots().routes().and_then(|routes| routes.running(number).cloned()) {
         Export { node: &node, number, migration, link: None, changes: None }.run(is_interrupted).await;
     }
@@ -176,9 +176,11 @@ impl Export<'_> {
             last_slot::check_migrations(self.node, &mut held)?;
         }
         self.node.slots().set_fence(&held, self.number, is_raised);
-        report_fact(self.node);
+        if let Some(routes) = self.node.slots().routes() {
+            report_fact(self.node.store().log(), &routes);
+        }
         if !is_raised {
-            review_waits(self.node);
+            review_waits(self.node.clients(), self.node.slots().routes().as_deref());
             self.node.group().wake();
         }
         Ok(ExportEvent::Done)

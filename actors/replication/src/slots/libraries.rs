@@ -1,14 +1,13 @@
 //! Makes a primary's function libraries those that the cluster shares. Its replicas get them by the change stream.
 
 use simurgh_cluster::group::SharedTexts;
-use simurgh_node::Node;
 use simurgh_script_registry::Scripting;
 use simurgh_script_registry::functions::{Collision, LibraryError, LoadRules, register};
-use simurgh_store::shard::ShardMessage;
+use simurgh_store::shard::{ShardMailbox, ShardMessage};
 
-pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
+pub(super) async fn follow(scripting: &Scripting, shards: &ShardMailbox, shared: &SharedTexts) {
     let differs = |(name, wanted): &(&Vec<u8>, &Option<Vec<u8>>)| {
-        let libraries = node.scripting().libraries();
+        let libraries = scripting.libraries();
         libraries.all().find(|library| library.name.as_bytes() == *name).map(|library| &*library.source)
             != wanted.as_deref()
     };
@@ -18,11 +17,11 @@ pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
     }
     // A new library may have a function that a deleted one had.
     due.sort_by_key(|(_, wanted)| wanted.is_some());
-    let mut held = node.store().shards().suspend().await;
+    let mut held = shards.suspend().await;
     for (name, wanted) in due {
         let (outcome, record): (_, &[&[u8]]) = match wanted {
-            Some(source) => (load(node.scripting(), source), &[b"FUNCTION", b"LOAD", b"REPLACE", source]),
-            None => (node.scripting().libraries().delete(name), &[b"FUNCTION", b"DELETE", name]),
+            Some(source) => (load(scripting, source), &[b"FUNCTION", b"LOAD", b"REPLACE", source]),
+            None => (scripting.libraries().delete(name), &[b"FUNCTION", b"DELETE", name]),
         };
         match outcome {
             Ok(()) => held.send(ShardMessage::Record(record)),

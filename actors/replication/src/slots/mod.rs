@@ -13,94 +13,102 @@
 //! A migration's target needs no task: the source is its client (`execution/admit/slot_import.rs`).
 
 mod changes;
-mod export;
+pub(crate) mod export;
 mod last_slot;
 mod libraries;
-mod purge;
+pub(crate) mod purge;
 mod strays;
 mod target_link;
 
 use crate::role::handles::RoleHandles;
+use crate::role::tasks::NodeTasks;
 use crate::role::urgent_hold::hold_for_group;
 use simurgh_cluster::group::SlotAssignment;
 use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_kernel::actor::ChildTask;
-use simurgh_kernel::{core, sim_hooks};
+use simurgh_kernel::sim_hooks;
+use simurgh_log::Log;
 use simurgh_node::Node;
+use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_node::registry::push::Push;
 use simurgh_node::registry::subscriptions::SubscriptionKind;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Reply, planted};
 use simurgh_store::facts::GroupFact;
-use simurgh_store::routes::Routes;
-use simurgh_store::services;
+use simurgh_store::routes::{Routes, SlotTable};
 use simurgh_store::shard::ShardMessage;
+use simurgh_store::stats::Stats;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The tasks that a primary runs for its slots.
-#[derive(Debug, Default)]
+/// The routes, and the tasks that a primary runs for its slots.
 pub(super) struct SlotKeeper {
+    table: SlotTable,
+    /// For the figures of each slot.
+    stats: Arc<Stats>,
     /// By the number of the migration. `None` stands for an export that was stopped while its migration runs on.
     exports: BTreeMap<u64, Option<ChildTask>>,
     is_purge_started: bool,
 }
 
 impl SlotKeeper {
+    pub fn new(table: SlotTable, stats: Arc<Stats>) -> Self {
+        Self { table, stats, exports: BTreeMap::new(), is_purge_started: false }
+    }
+
     /// Routes requests by a new map.
-    pub async fn assign(node: &Arc<Node>, role: &RoleHandles, assignment: Option<SlotAssignment>) {
+    pub async fn assign(&self, role: &RoleHandles, tasks: &dyn NodeTasks, assignment: Option<SlotAssignment>) {
         let hidden = Arc::new(assignment.as_ref().map(hidden_slots).unwrap_or_default());
         let mut held = hold_for_group(role).await;
         held.send(ShardMessage::Hide(&hidden));
-        let before = node.slots().routes();
-        node.slots().assign(&held, assignment);
+        let before = self.table.routes();
+        self.table.assign(&held, assignment);
         let owned =
             |routes: &Option<Arc<Routes>>| routes.as_ref().and_then(|routes| Some(routes.group()?.slots.clone()));
-        let now = node.slots().routes();
-        strays::follow(node, &mut held, before.as_deref(), now.as_deref());
+        let now = self.table.routes();
+        strays::follow(&self.table, &role.group, &mut held, before.as_deref(), now.as_deref());
         let nodes = now.as_ref().and_then(|routes| Some(routes.group()?.reign.as_ref()?.members.len()));
-        node.stats().slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
+        self.stats.slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
         if owned(&before) != owned(&now) {
-            end_subscriptions(node, &owned(&now).unwrap_or_default());
+            tasks.end_subscriptions(&owned(&now).unwrap_or_default());
             if let Some((before, now)) = before.as_ref().zip(now.as_ref()) {
-                last_slot::follow(node, &mut held, before, now);
+                last_slot::follow(role, &mut held, before, now);
             }
         }
         let served = |routes: &Option<Arc<Routes>>| routes.as_ref().map(|routes| routes.served.clone());
         if owned(&before) != owned(&now) || served(&before) != served(&now) {
-            review_waits(node);
+            review_waits(&role.clients, now.as_deref());
         }
     }
 
     /// Starts and stops tasks after a change of the routes or of the role.
-    pub async fn review(&mut self, node: &Arc<Node>) {
-        let (routes, is_primary) = (node.slots().routes(), !node.store().replication().is_replica());
+    pub async fn review(&mut self, role: &RoleHandles, tasks: &dyn NodeTasks) {
+        let routes = self.table.routes();
+        let is_primary = !role.replication.is_replica();
         self.exports.retain(|number, task| {
             let is_running = routes.as_ref().is_some_and(|routes| routes.running(*number).is_some());
             if task.take_if(|_| !is_running || !is_primary).is_some() {
-                node.slots().end_export(*number);
+                self.table.end_export(*number);
             }
             is_running
         });
         if let Some(routes) = routes.filter(|_| is_primary) {
-            report_fact(node);
+            report_fact(&role.log, &routes);
             let SlotAssignment { map, group, .. } = &routes.assignment;
             for (number, _) in map.running_migrations().filter(|(_, migration)| migration.from == *group) {
                 if matches!(self.exports.get(&number), Some(Some(_))) {
                     continue;
                 }
                 let is_interrupted = self.exports.contains_key(&number);
-                let export = export::run(node.clone(), number, is_interrupted);
-                let task = ChildTask::spawn(node.store().supervisor().task(services::SLOT_EXPORT, export));
-                self.exports.insert(number, Some(task));
+                self.exports.insert(number, Some(tasks.start_export(number, is_interrupted)));
             }
             if !std::mem::replace(&mut self.is_purge_started, true) {
-                core::spawn(node.store().supervisor().restarting(services::SLOT_PURGE, node.clone(), purge::run));
+                tasks.start_purge();
             }
-            libraries::follow(node, &map.libraries).await;
+            libraries::follow(&role.scripting, &role.shards, &map.libraries).await;
         }
-        node.group().wake();
+        role.group.wake();
     }
 }
 
@@ -110,8 +118,8 @@ fn hidden_slots(SlotAssignment { map, group, .. }: &SlotAssignment) -> SlotSet {
     map.hidden_slots(*group)
 }
 
-fn report_fact(node: &Node) {
-    if let Some((start, routes)) = node.store().log().progress().led.zip(node.slots().routes()) {
+fn report_fact(log: &Log, routes: &Routes) {
+    if let Some(start) = log.progress().led {
         sim_hooks::report_fact(|| GroupFact::Serves {
             epoch: start.epoch,
             group: start.group,
@@ -121,16 +129,15 @@ fn report_fact(node: &Node) {
 }
 
 /// Sends away the clients that wait for keys of other groups. The others may have missed a change while their slots were frozen.
-fn review_waits(node: &Node) {
-    let routes = node.slots().routes();
+fn review_waits(clients: &Clients, routes: Option<&Routes>) {
     let may_stay = |key: &[u8]| {
         let slot = HashSlot::of_key(key);
-        routes.as_ref().is_some_and(|routes| {
+        routes.is_some_and(|routes| {
             !routes.assignment.is_cluster_down
                 && (routes.ownership.owns(slot) || routes.ownership.open.contains_key(&slot))
         })
     };
-    for (client, waiter) in node.clients().all().iter().filter_map(|client| Some((client, client.waiter()?))) {
+    for (client, waiter) in clients.all().iter().filter_map(|client| Some((client, client.waiter()?))) {
         if waiter.keys.iter().all(|key| may_stay(key)) {
             client.inbox.send(ConnectionMessage::Retry);
         } else {
@@ -141,7 +148,7 @@ fn review_waits(node: &Node) {
 }
 
 /// Ends the subscriptions to shard channels outside the `owned` slots, and tells their clients.
-fn end_subscriptions(node: &Node, owned: &SlotSet) {
+pub(super) fn end_subscriptions(node: &Node, owned: &SlotSet) {
     let (kind, live) = (SubscriptionKind::ShardChannel, node.configuration().current());
     for client in node.clients().all() {
         for name in client.subscriptions.names(kind).iter().filter(|name| !owned.contains(HashSlot::of_key(name))) {

@@ -58,7 +58,7 @@ impl PurgeWarrant for Warrant<'_> {
 }
 
 /// Runs for as long as the node does.
-pub(super) async fn run(node: Arc<Node>) {
+pub(crate) async fn run(node: Arc<Node>) {
     loop {
         node.group().until(|| due(&node).is_some()).await;
         if let Some(Due { epoch, deleted, spared }) = due(&node)

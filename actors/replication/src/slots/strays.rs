@@ -5,16 +5,22 @@
 
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::GroupRecord;
-use simurgh_node::Node;
-use simurgh_store::routes::Routes;
+use simurgh_store::control::group::GroupHandle;
+use simurgh_store::routes::{Routes, SlotTable};
 use simurgh_store::shard::AllShards;
 
 /// Follows a change of the map.
-pub(super) fn follow(node: &Node, shards: &mut AllShards<'_>, before: Option<&Routes>, now: Option<&Routes>) {
-    node.slots().review_strays(|known| {
+pub(super) fn follow(
+    table: &SlotTable,
+    group: &GroupHandle,
+    shards: &mut AllShards<'_>,
+    before: Option<&Routes>,
+    now: Option<&Routes>,
+) {
+    table.review_strays(|known| {
         let Some(now) = now else { return SlotSet::default() };
         let candidates = match before.filter(|before| before.assignment.group == now.assignment.group) {
-            Some(before) => candidates(node, &known, before, now),
+            Some(before) => candidates(group, &known, before, now),
             None => foreign(now),
         };
         candidates.iter().filter(|slot| shards.keys_in(&(*slot).into()) > 0).collect()
@@ -30,13 +36,13 @@ fn hidden(routes: &Routes) -> SlotSet {
 }
 
 /// The slots in which any key is a stray, and that may have one.
-fn candidates(node: &Node, known: &SlotSet, before: &Routes, now: &Routes) -> SlotSet {
+fn candidates(group: &GroupHandle, known: &SlotSet, before: &Routes, now: &Routes) -> SlotSet {
     let kept = known.intersection(&foreign(now).union(&hidden(now)));
     // A node becomes a member by a new epoch, and may have copied strays before.
     let is_new_epoch = before.group().map(GroupRecord::epoch) != now.group().map(GroupRecord::epoch);
     let mut new = if is_new_epoch { foreign(now) } else { foreign(now).without(&foreign(before)) };
     // A replica may get the keys of a migration before the map that has it. A primary cannot.
-    let own_id = node.group().view().map(|view| view.own_id);
+    let own_id = group.view().map(|view| view.own_id);
     if before.group().is_some_and(|group| group.shown_primary() == own_id) {
         new = new.union(&foreign(before).intersection(&hidden(now)));
     }

@@ -3,8 +3,15 @@
 use super::departure::Departure;
 use super::drain::Drain;
 use crate::news::{News, Topic};
+use simurgh_kernel::core;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Stops the node at once, so that it acknowledges nothing that may be lost.
+pub fn fail_node(why: &str) -> ! {
+    tracing::error!("{why}; the server stops, so that nothing is acknowledged that may not be on the disk");
+    core::abort_node()
+}
 
 /// The progress of a stop.
 #[derive(Debug, Default)]

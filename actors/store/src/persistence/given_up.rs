@@ -4,7 +4,7 @@
 //! lists that increment. So a new base ends it in the same step in which that base comes into force. A base without an increment
 //! was written while the file was still off, so beside it every mark counts.
 
-use super::{AofLocation, Store};
+use super::{AofLocation, DataFolder, Store};
 use simurgh_kernel::disk::Disk;
 use simurgh_storage::aof::manifest::Manifest;
 use std::io;
@@ -35,16 +35,16 @@ pub(super) async fn find(disk: &dyn Disk, place: &AofLocation, manifest: &Manife
 
 /// Deletes the marks of files that a new base has replaced, because a later increment may get the same name. A mark that still
 /// counts is named after the base instead.
-pub(super) async fn discard_spent(store: &Store, place: &AofLocation) {
-    let Some(manifest) = store.files.manifest().clone() else { return };
-    let found = marks(store.disk.as_ref(), place, &manifest).await.unwrap_or_default();
+pub(super) async fn discard_spent(folder: &DataFolder, place: &AofLocation) {
+    let Some(manifest) = folder.files.manifest().clone() else { return };
+    let found = marks(folder.disk.as_ref(), place, &manifest).await.unwrap_or_default();
     let lone_base = manifest.base().filter(|_| manifest.increments().is_empty());
     let new_path = lone_base.map(|base| place.path(&mark_name(&base.name)));
     for (path, counts) in found {
         if let Some(new_path) = new_path.as_ref().filter(|new_path| **new_path != path) {
-            let _ = store.disk.rename(&path, new_path).await;
+            let _ = folder.disk.rename(&path, new_path).await;
         } else if !counts {
-            let _ = store.disk.unlink(&path).await;
+            let _ = folder.disk.unlink(&path).await;
         }
     }
 }

@@ -7,19 +7,19 @@
 use super::cut_note::CutNote;
 use super::manifest_file::AofFiles;
 use super::offline::date_of;
-use super::{AofLocation, Store};
+use super::{AofLocation, DataFolder};
+use crate::configuration::Configuration;
 use simurgh_cluster::group::{GroupView, LogEnd};
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, Notify};
 use simurgh_kernel::time;
-use simurgh_log::AofStage;
+use simurgh_log::{AofStage, Log};
 use simurgh_protocol::config::{ConfigKey, ConfigSource};
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::seal;
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
@@ -100,8 +100,8 @@ fn now_s() -> u64 {
     u64::try_from(time::wall_ms() / 1000).unwrap_or(0)
 }
 
-fn retention_s(store: &Store) -> u64 {
-    store.configuration.current().settings.number(ConfigKey::ReplLogRetention)
+fn retention_s(configuration: &Configuration) -> u64 {
+    configuration.current().settings.number(ConfigKey::ReplLogRetention)
 }
 
 fn path_of_note(note: CutNote, place: &AofLocation) -> String {
@@ -115,8 +115,8 @@ impl KeptLog {
 
     /// The Unix time from which on the log is there. A restore of that second also needs a base or a backup from then.
     /// It is 0 while the log takes no records, or no timestamps.
-    pub fn oldest_restorable_s(&self, store: &Store) -> u64 {
-        let is_restorable = store.log.status().stage == AofStage::On && !self.lacks_timestamps.load(Relaxed);
+    pub fn oldest_restorable_s(&self, log: &Log) -> u64 {
+        let is_restorable = log.status().stage == AofStage::On && !self.lacks_timestamps.load(Relaxed);
         if is_restorable { self.oldest_s.load(Relaxed) } else { 0 }
     }
 
@@ -137,11 +137,11 @@ impl KeptLog {
     }
 
     /// Notes that the increment `sequence` begins a log anew, and so does not continue those of `old`.
-    pub(super) async fn note_gap(&self, store: &Store, old: &Manifest, sequence: u64) {
+    pub(super) async fn note_gap(&self, folder: &DataFolder, old: &Manifest, sequence: u64) {
         let gap = GapNote { sequence, end_s: now_s() };
         self.oldest_s.fetch_max(gap.end_s, Relaxed);
         // A new replica has lost nothing by its first sync.
-        if retention_s(store) == 0 || self.first_second(store, old).await.is_none() {
+        if retention_s(&folder.configuration) == 0 || self.first_second(folder, old).await.is_none() {
             return;
         }
         self.cut_short_s.fetch_max(gap.end_s, Relaxed);
@@ -150,12 +150,12 @@ impl KeptLog {
              continued beyond it, so take a new one",
             date_of(gap.end_s)
         );
-        let place = AofLocation::of(store);
+        let place = folder.location();
         let stored = async {
-            store.disk.create_directory(&place.path(FOLDER)).await?;
-            store.disk.create(&gap.path(&place)).await?;
+            folder.disk.create_directory(&place.path(FOLDER)).await?;
+            folder.disk.create(&gap.path(&place)).await?;
             self.gaps.lock().push(gap);
-            store.disk.sync_directory(&place.path(FOLDER)).await
+            folder.disk.sync_directory(&place.path(FOLDER)).await
         };
         if let Err(error) = stored.await {
             tracing::warn!("cannot write {}: {error}. After a restart, INFO may not show the gap", gap.path(&place));
@@ -163,17 +163,17 @@ impl KeptLog {
     }
 
     /// How many seconds of `repl-log-retention` are missing because of a gap, or because files had to go early.
-    pub fn shortfall_s(&self, store: &Store) -> u64 {
+    pub fn shortfall_s(&self, configuration: &Configuration) -> u64 {
         match self.cut_short_s.load(Relaxed) {
             0 => 0,
-            replaced_s => retention_s(store).saturating_sub(now_s().saturating_sub(replaced_s)),
+            replaced_s => retention_s(configuration).saturating_sub(now_s().saturating_sub(replaced_s)),
         }
     }
 
     /// Notes that the log no longer reaches back to `file`. A `cause` says why it goes although it may be needed.
-    fn note_gone(&self, store: &Store, file: KeptFile, cause: Option<&str>) {
+    fn note_gone(&self, folder: &DataFolder, file: KeptFile, cause: Option<&str>) {
         self.oldest_s.fetch_max(file.replaced_s, Relaxed);
-        if let Some(cause) = cause.filter(|_| is_retained(store, file)) {
+        if let Some(cause) = cause.filter(|_| is_retained(folder, file)) {
             self.cut_short_s.fetch_max(file.replaced_s, Relaxed);
             tracing::warn!(
                 "The log up to {} is deleted before the end of repl-log-retention, because {cause}. Earlier backups can no \
@@ -198,17 +198,17 @@ impl KeptLog {
     }
 
     /// Keeps a file that has been replaced. Returns false if the caller should delete it.
-    pub(super) async fn keep(&self, store: &Store, place: &AofLocation, name: &str) -> bool {
+    pub(super) async fn keep(&self, folder: &DataFolder, place: &AofLocation, name: &str) -> bool {
         let Some((_, ManifestFile { kind: FileKind::Increment, sequence, .. })) = ManifestFile::from_name(name) else {
             return false;
         };
-        let file = KeptFile { sequence, end_offset: store.log.head().offset, replaced_s: now_s(), bytes: 0 };
-        if !is_needed(store, file) {
-            self.note_gone(store, file, None);
+        let file = KeptFile { sequence, end_offset: folder.log.head().offset, replaced_s: now_s(), bytes: 0 };
+        if !is_needed(folder, file) {
+            self.note_gone(folder, file, None);
             return false;
         }
-        let moved = self.move_in(store.disk.as_ref(), place, &place.path(name), file).await;
-        moved.inspect_err(|error| self.note_gone(store, file, Some(&format!("it cannot be moved: {error}")))).is_ok()
+        let moved = self.move_in(folder.disk.as_ref(), place, &place.path(name), file).await;
+        moved.inspect_err(|error| self.note_gone(folder, file, Some(&format!("it cannot be moved: {error}")))).is_ok()
     }
 
     async fn move_in(&self, disk: &dyn Disk, place: &AofLocation, path: &str, file: KeptFile) -> io::Result<()> {
@@ -222,30 +222,30 @@ impl KeptLog {
     }
 
     /// Stores the note, if increments are kept for restores. Returns whether it has.
-    pub async fn note_cut(&self, store: &Store, note: CutNote) -> bool {
-        let place = AofLocation::of(store);
-        let is_stored = retention_s(store) > 0
-            && store.disk.create_directory(&place.path(FOLDER)).await.is_ok()
-            && store.disk.create(&path_of_note(note, &place)).await.is_ok();
+    pub async fn note_cut(&self, folder: &DataFolder, note: CutNote) -> bool {
+        let place = folder.location();
+        let is_stored = retention_s(&folder.configuration) > 0
+            && folder.disk.create_directory(&place.path(FOLDER)).await.is_ok()
+            && folder.disk.create(&path_of_note(note, &place)).await.is_ok();
         self.cuts.lock().extend(is_stored.then_some(note));
         is_stored
     }
 
-    async fn forget_notes(&self, store: &Store, last_sequence: u64) {
+    async fn forget_notes(&self, folder: &DataFolder, last_sequence: u64) {
         let notes: Vec<_> = self.cuts.lock().extract_if(.., |note| note.end.sequence <= last_sequence).collect();
         for note in notes {
-            let _ = store.disk.unlink(&path_of_note(note, &AofLocation::of(store))).await;
+            let _ = folder.disk.unlink(&path_of_note(note, &folder.location())).await;
         }
         let gaps: Vec<_> = self.gaps.lock().extract_if(.., |gap| gap.sequence <= last_sequence + 1).collect();
         for gap in gaps {
-            let _ = store.disk.unlink(&gap.path(&AofLocation::of(store))).await;
+            let _ = folder.disk.unlink(&gap.path(&folder.location())).await;
         }
     }
 
     /// Finds the files of an earlier run.
-    async fn open(&self, store: &Store) {
-        let place = AofLocation::of(store);
-        let names = store.disk.list(&place.path(FOLDER)).await.unwrap_or_default();
+    async fn open(&self, folder: &DataFolder) {
+        let place = folder.location();
+        let names = folder.disk.list(&place.path(FOLDER)).await.unwrap_or_default();
         self.cuts.lock().extend(names.iter().filter_map(|name| CutNote::from_name(name)));
         for gap in names.iter().filter_map(|name| GapNote::from_name(name)) {
             self.oldest_s.fetch_max(gap.end_s, Relaxed);
@@ -254,22 +254,22 @@ impl KeptLog {
         }
         for file in names.iter().filter_map(|name| KeptFile::from_name(name)) {
             let path = file.path(&place);
-            match store.disk.length(&path).await {
-                Ok(bytes) if precedes_manifest(&store.files, file) => {
+            match folder.disk.length(&path).await {
+                Ok(bytes) if precedes_manifest(&folder.files, file) => {
                     _ = self.files.lock().insert(KeptFile { bytes, ..file })
                 }
-                Ok(_) | Err(_) => _ = store.disk.unlink(&path).await,
+                Ok(_) | Err(_) => _ = folder.disk.unlink(&path).await,
             }
         }
     }
 
     /// The first timestamp of the oldest increment that begins with one, among the kept ones and those of `manifest`.
-    async fn first_second(&self, store: &Store, manifest: &Manifest) -> Option<u64> {
-        let place = AofLocation::of(store);
+    async fn first_second(&self, folder: &DataFolder, manifest: &Manifest) -> Option<u64> {
+        let place = folder.location();
         let mut paths: Vec<_> = self.files.lock().iter().map(|file| file.path(&place)).collect();
         paths.extend(manifest.increments().iter().map(|file| place.path(&file.name)));
         for path in paths {
-            let front = store.disk.read_range(&path, 0, FRONT_BYTES).await.unwrap_or_default();
+            let front = folder.disk.read_range(&path, 0, FRONT_BYTES).await.unwrap_or_default();
             let mut seconds = front.split_inclusive(|&byte| byte == b'\n').filter_map(seal::second_of);
             if let Some(second) = seconds.find(|&second| second != seal::TIME_UNKNOWN) {
                 return Some(second);
@@ -279,29 +279,29 @@ impl KeptLog {
     }
 
     /// Deletes files, oldest first, for as long as the node runs.
-    pub async fn prune(store: Arc<Store>) {
-        let kept = &store.files.kept;
-        kept.open(&store).await;
-        let manifest = store.files.manifest().clone().unwrap_or_default();
-        kept.oldest_s.fetch_max(kept.first_second(&store, &manifest).await.unwrap_or_else(now_s), Relaxed);
+    pub async fn prune(folder: DataFolder) {
+        let kept = &folder.files.kept;
+        kept.open(&folder).await;
+        let manifest = folder.files.manifest().clone().unwrap_or_default();
+        kept.oldest_s.fetch_max(kept.first_second(&folder, &manifest).await.unwrap_or_else(now_s), Relaxed);
         loop {
             let Some(oldest) = kept.files.lock().first().copied() else {
                 kept.added.notified().await;
                 continue;
             };
-            if is_needed(&store, oldest) {
-                let Some(cause) = shortage(&store, oldest, kept.bytes()).await else {
+            if is_needed(&folder, oldest) {
+                let Some(cause) = shortage(&folder, oldest, kept.bytes()).await else {
                     time::sleep(REVIEW_PERIOD).await;
                     continue;
                 };
-                kept.note_gone(&store, oldest, Some(cause));
+                kept.note_gone(&folder, oldest, Some(cause));
             } else {
-                kept.note_gone(&store, oldest, None);
+                kept.note_gone(&folder, oldest, None);
             }
             kept.files.lock().remove(&oldest);
-            kept.forget_notes(&store, oldest.sequence).await;
-            let path = oldest.path(&AofLocation::of(&store));
-            if let Err(error) = store.disk.unlink(&path).await
+            kept.forget_notes(&folder, oldest.sequence).await;
+            let path = oldest.path(&folder.location());
+            if let Err(error) = folder.disk.unlink(&path).await
                 && error.kind() != io::ErrorKind::NotFound
             {
                 tracing::warn!("{path} is no longer needed but cannot be deleted: {error}. It is safe to delete it");
@@ -317,45 +317,45 @@ fn precedes_manifest(files: &AofFiles, file: KeptFile) -> bool {
     first.is_some_and(|first| file.sequence < first.sequence)
 }
 
-fn is_retained(store: &Store, file: KeptFile) -> bool {
-    now_s().saturating_sub(file.replaced_s) < retention_s(store)
+fn is_retained(folder: &DataFolder, file: KeptFile) -> bool {
+    now_s().saturating_sub(file.replaced_s) < retention_s(&folder.configuration)
 }
 
-fn is_needed(store: &Store, file: KeptFile) -> bool {
-    precedes_manifest(&store.files, file) && (is_retained(store, file) || is_lacked(store, file))
+fn is_needed(folder: &DataFolder, file: KeptFile) -> bool {
+    precedes_manifest(&folder.files, file) && (is_retained(folder, file) || is_lacked(folder, file))
 }
 
-fn is_lacked(store: &Store, file: KeptFile) -> bool {
-    let seconds = store.configuration.current().config.replication.backlog_seconds;
+fn is_lacked(folder: &DataFolder, file: KeptFile) -> bool {
+    let seconds = folder.configuration.current().config.replication.backlog_seconds;
     let seconds_max = if seconds == 0 { u64::MAX } else { seconds };
-    let log = &store.log;
+    let log = &folder.log;
     let stream = log.stream();
     let is_unbroken = stream.verbatim_from.map_or(!stream.is_relay, |from| from < file.end_offset);
     let can_serve = log.has_backlog() && is_unbroken;
-    let slowest_replica = store.replication.peers().slowest_offset(seconds_max);
-    let slowest_member = *store.files.kept.slowest_member.lock();
+    let slowest_replica = folder.replication.peers().slowest_offset(seconds_max);
+    let slowest_member = *folder.files.kept.slowest_member.lock();
     let slowest = slowest_member.map(|end| log.shared_with(end)).into_iter().chain(slowest_replica).min();
     can_serve && now_s().saturating_sub(file.replaced_s) < seconds_max && slowest.is_some_and(|at| at < file.end_offset)
 }
 
-fn exceeds_size(store: &Store, oldest: KeptFile, kept_bytes: u64) -> bool {
-    let settings = &store.configuration.current().settings;
+fn exceeds_size(folder: &DataFolder, oldest: KeptFile, kept_bytes: u64) -> bool {
+    let settings = &folder.configuration.current().settings;
     let bytes_max: u64 = settings.number(ConfigKey::ReplLogSize);
     let is_chosen = *settings.origin(ConfigKey::ReplLogSize) != ConfigSource::Default;
-    kept_bytes > bytes_max && (is_chosen || !is_retained(store, oldest))
+    kept_bytes > bytes_max && (is_chosen || !is_retained(folder, oldest))
 }
 
 /// Why the oldest file must go, if it must. The next rewrite and the next snapshot must still fit. A quota does not show in
 /// the free space, so a write that has met one counts too.
-async fn shortage(store: &Store, oldest: KeptFile, kept_bytes: u64) -> Option<&'static str> {
-    if exceeds_size(store, oldest, kept_bytes) {
+async fn shortage(folder: &DataFolder, oldest: KeptFile, kept_bytes: u64) -> Option<&'static str> {
+    if exceeds_size(folder, oldest, kept_bytes) {
         return Some("the kept files exceed repl-log-size");
     }
-    let has_failed = store.log.status().refuses || {
-        let queue = store.snapshots.status();
+    let has_failed = folder.log.status().refuses || {
+        let queue = folder.snapshots.status();
         queue.saves.lacks_room || queue.rewrites.lacks_room
     };
-    let reserve = kept_bytes + 2 * store.files.bytes();
-    let free = store.disk.free_bytes(&AofLocation::of(store).folder).await;
+    let reserve = kept_bytes + 2 * folder.files.bytes();
+    let free = folder.disk.free_bytes(&folder.location().folder).await;
     (has_failed || free.unwrap_or(u64::MAX) <= reserve).then_some("the disk is short of space or refuses writes")
 }

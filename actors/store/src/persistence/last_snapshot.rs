@@ -4,7 +4,7 @@
 //! `dump.rdb.last` names the snapshot that the append-only file supersedes. The note is deleted before either changes, and written
 //! again afterwards. So a crash leaves no note, and never a wrong one.
 
-use super::{Store, write_new};
+use super::{DataFolder, write_new};
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
 use simurgh_log::AofStage;
@@ -79,8 +79,8 @@ fn note_name(snapshot: &str) -> String {
     format!("{snapshot}.last")
 }
 
-fn snapshot_name(store: &Store) -> String {
-    store.configuration.current().config.names.db_file_name.clone()
+fn snapshot_name(folder: &DataFolder) -> String {
+    folder.configuration.current().config.names.db_file_name.clone()
 }
 
 /// The snapshots that may be overwritten, by name: the server has written, loaded or copied them.
@@ -89,19 +89,19 @@ pub(super) struct LastSnapshots(BTreeMap<String, Fingerprint>);
 
 impl LastSnapshots {
     /// Gives the finished file `temporary` the snapshot's `name`, durably.
-    pub async fn replace(&mut self, store: &Store, temporary: &str, name: &str) -> io::Result<()> {
-        let disk = store.disk.as_ref();
+    pub async fn replace(&mut self, folder: &DataFolder, temporary: &str, name: &str) -> io::Result<()> {
+        let disk = folder.disk.as_ref();
         let written = Fingerprint::of(disk, temporary).await?;
         self.keep_stranger(disk, name).await?;
         // Otherwise the new snapshot is ahead of any append-only file, and the note must go on naming the old one.
-        if store.engine.is_some() || store.configuration.current().config.append_only {
+        if folder.has_engine || folder.configuration.current().config.append_only {
             delete_note(disk, name).await?;
         }
         disk.rename(temporary, name).await?;
         self.0.insert(name.to_owned(), written);
         disk.sync_directory("").await?;
-        if store.engine.is_some() || store.log.status().stage == AofStage::On {
-            self.write_note(store.disk.as_ref(), name, id_in_manifest(store)).await;
+        if folder.has_engine || folder.log.status().stage == AofStage::On {
+            self.write_note(folder.disk.as_ref(), name, id_in_manifest(folder)).await;
         }
         Ok(())
     }
@@ -138,8 +138,8 @@ impl LastSnapshots {
     }
 }
 
-pub(super) fn id_in_manifest(store: &Store) -> Option<ReplicationId> {
-    Some(store.files.manifest().as_ref()?.lineage?.id)
+pub(super) fn id_in_manifest(folder: &DataFolder) -> Option<ReplicationId> {
+    Some(folder.files.manifest().as_ref()?.lineage?.id)
 }
 
 async fn delete_note(disk: &dyn Disk, snapshot: &str) -> io::Result<()> {
@@ -150,32 +150,32 @@ async fn delete_note(disk: &dyn Disk, snapshot: &str) -> io::Result<()> {
 }
 
 /// The snapshot on the disk may be overwritten, because it is loaded, superseded or copied.
-pub(super) async fn accept(store: &Store) -> io::Result<()> {
-    let (mut known, name) = (store.snapshots.last_snapshots.lock().await, snapshot_name(store));
-    let found = Fingerprint::of(store.disk.as_ref(), &name).await?;
+pub(super) async fn accept(folder: &DataFolder) -> io::Result<()> {
+    let (mut known, name) = (folder.snapshots.last_snapshots.lock().await, snapshot_name(folder));
+    let found = Fingerprint::of(folder.disk.as_ref(), &name).await?;
     known.0.insert(name, found);
     Ok(())
 }
 
 /// After an upgrade. Without a note, the snapshot is taken for that of the process before.
-pub async fn inherit(store: &Store) {
-    let has_note = Note::read(store.disk.as_ref(), &snapshot_name(store)).await.is_some();
-    if !has_note || !store.configuration.current().config.append_only {
+pub async fn inherit(folder: &DataFolder) {
+    let has_note = Note::read(folder.disk.as_ref(), &snapshot_name(folder)).await.is_some();
+    if !has_note || !folder.configuration.current().config.append_only {
         // A file that cannot be read stays a stranger.
-        let _ = accept(store).await;
+        let _ = accept(folder).await;
     }
 }
 
 /// An append-only file is about to get its first base.
-pub(super) async fn forget(store: &Store) -> io::Result<()> {
-    let (mut known, name) = (store.snapshots.last_snapshots.lock().await, snapshot_name(store));
-    if let Some(note) = Note::read(store.disk.as_ref(), &name).await {
+pub(super) async fn forget(folder: &DataFolder) -> io::Result<()> {
+    let (mut known, name) = (folder.snapshots.last_snapshots.lock().await, snapshot_name(folder));
+    if let Some(note) = Note::read(folder.disk.as_ref(), &name).await {
         known.0.entry(name.clone()).or_insert(note.snapshot);
     }
-    delete_note(store.disk.as_ref(), &name).await
+    delete_note(folder.disk.as_ref(), &name).await
 }
 
 /// The append-only file with the id `log` now has all data, and so supersedes the snapshot.
-pub(super) async fn supersede(store: &Store, log: Option<ReplicationId>) {
-    store.snapshots.last_snapshots.lock().await.write_note(store.disk.as_ref(), &snapshot_name(store), log).await;
+pub(super) async fn supersede(folder: &DataFolder, log: Option<ReplicationId>) {
+    folder.snapshots.last_snapshots.lock().await.write_note(folder.disk.as_ref(), &snapshot_name(folder), log).await;
 }

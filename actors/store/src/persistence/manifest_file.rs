@@ -2,8 +2,8 @@
 
 use super::kept::KeptLog;
 use crate::facts::DiskFact;
-use crate::persistence::Store;
 use crate::persistence::recovery::{RecoveryError, append_all, disk_error, read_manifest};
+use crate::persistence::{DataFolder, Store};
 use simurgh_cluster::replication::{IncrementIndex, IncrementPlace};
 use simurgh_kernel::disk::{Disk, LogFile};
 use simurgh_kernel::lock::Lock;
@@ -105,13 +105,13 @@ impl AofLocation {
 }
 
 /// The manifest in force, or else the one that an earlier run has left. Creates the folder, which may also have been deleted since.
-pub(crate) async fn current_manifest(store: &Store, place: &AofLocation) -> Result<Manifest, RecoveryError> {
-    let created = store.disk.create_directory(&place.folder).await;
+pub(crate) async fn current_manifest(folder: &DataFolder, place: &AofLocation) -> Result<Manifest, RecoveryError> {
+    let created = folder.disk.create_directory(&place.folder).await;
     created.map_err(|error| RecoveryError::Disk { path: place.folder.clone(), error })?;
-    if let Some(manifest) = store.files.manifest().clone() {
+    if let Some(manifest) = folder.files.manifest().clone() {
         return Ok(manifest);
     }
-    read_manifest(store.disk.as_ref(), place).await
+    read_manifest(folder.disk.as_ref(), place).await
 }
 
 /// The reason for stopping the node after [`ManifestInstalled::Unknown`].

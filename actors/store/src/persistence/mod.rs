@@ -2,8 +2,10 @@
 
 mod append_only;
 pub mod cut_note;
+mod data_folder;
 pub mod engine;
 pub mod given_up;
+mod health;
 pub mod kept;
 mod last_copy;
 pub mod last_snapshot;
@@ -20,7 +22,10 @@ pub mod stop;
 mod store;
 pub mod unload;
 
+pub use data_folder::DataFolder;
+pub use health::DataHealth;
 pub use manifest_file::{AofLocation, write_new};
 pub use reload::Reload;
+pub use replacement::Replacement;
 pub use start::load_at_start;
 pub use store::Store;

@@ -23,7 +23,7 @@ pub(crate) use unlisted::UnlistedFiles;
 use super::manifest_file::{ManifestInstalled, announce_manifest, install_manifest};
 use crate::news::Topic;
 use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions, StreamOrigin, write_error};
-use crate::persistence::{AofLocation, Store, last_snapshot, write_new};
+use crate::persistence::{AofLocation, DataFolder, Store, last_snapshot, write_new};
 use adopt::BaseSource;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::{random, time};
@@ -116,7 +116,7 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
         sealer = sealer.map(|sealer| end.sealer.unwrap_or(sealer));
     }
     if matches!(source, BaseSource::Snapshot(_)) {
-        last_snapshot::forget(store).await.map_err(disk_error(""))?;
+        last_snapshot::forget(&DataFolder::of(store)).await.map_err(disk_error(""))?;
     }
     source.adopt(disk, &place, &mut manifest, whole).await?;
     if end.is_some_and(|end| end.has_timestamps) {
@@ -126,8 +126,8 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
     // This may rename the snapshot, which the next start still needs until `open` has made the manifest durable.
     let end = sealer.map(|sealer| (sealer.position(), recovered.stream.lineage));
     unused::beside_log(disk, &place, snapshot, &manifest, end, is_member).await?;
-    last_snapshot::accept(store).await.map_err(disk_error(snapshot))?;
-    last_snapshot::supersede(store, Some(recovered.stream.lineage.id)).await;
+    last_snapshot::accept(&DataFolder::of(store)).await.map_err(disk_error(snapshot))?;
+    last_snapshot::supersede(&DataFolder::of(store), Some(recovered.stream.lineage.id)).await;
     Ok(recovered)
 }
 
@@ -183,7 +183,7 @@ pub(crate) async fn load_snapshot(
     if store.loading.is_loading() {
         unused::beside_snapshot(store.disk.as_ref(), &AofLocation::of(store), length.map(|_| path.as_str())).await;
     }
-    last_snapshot::accept(store).await.map_err(disk_error(&path))?;
+    last_snapshot::accept(&DataFolder::of(store)).await.map_err(disk_error(&path))?;
     let Some(length) = length else { return Ok(None) };
     tracing::info!(file = %path, bytes = length, "reading");
     store.loading.total_bytes.store(length, Ordering::Relaxed);

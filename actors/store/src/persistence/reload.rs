@@ -1,7 +1,7 @@
 //! DEBUG RELOAD and DEBUG LOADAOF: loads the keyspace from the disk again, with all shards held.
 
 use super::snapshotter::cut::PendingSnapshot;
-use super::snapshotter::{SnapshotJob, writing};
+use super::snapshotter::{SnapshotHandles, SnapshotJob, writing};
 use crate::persistence::Store;
 use crate::persistence::loading::{LoadedData, Loader, PendingDefinitions};
 use crate::persistence::recovery::{RecoveryError, disk_error, load_snapshot};
@@ -54,8 +54,9 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
         return Ok(());
     };
     if saves {
-        let (begun, _) = PendingSnapshot::cut(store, &mut held.all(), SnapshotJob::Save, None).expect("none runs");
-        let saved = writing::perform(store, begun, Some(&mut held)).await;
+        let handles = SnapshotHandles::of(store);
+        let (begun, _) = PendingSnapshot::cut(&handles, &mut held.all(), SnapshotJob::Save, None).expect("none runs");
+        let saved = writing::perform(&handles, begun, Some(&mut held)).await;
         saved.map_err(|error| RecoveryError::Save(error.to_string()))?;
     }
     let definitions = match (flushes, merges) {

@@ -7,8 +7,9 @@ use simurgh_kernel::lock::Lock;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Release};
 
+/// How far a replacement of the data has come.
 #[derive(Debug, Default)]
-pub(super) struct Replacement {
+pub struct Replacement {
     /// A snapshot has replaced the data, and the append-only file does not hold it yet.
     awaits_base: AtomicBool,
     /// Held while `awaits_base` is compared with the log, so that the flag of a newer sync is not cleared.
@@ -22,12 +23,22 @@ pub(super) struct Replacement {
 
 impl Replacement {
     /// Returns whether the data was unloaded before.
-    pub fn set_unloaded(&self, is_unloaded: bool) -> bool {
+    pub(super) fn set_unloaded(&self, is_unloaded: bool) -> bool {
         self.is_unloaded.swap(is_unloaded, AcqRel)
     }
 
+    /// Whether this member's data is only in its files.
+    pub fn is_unloaded(&self) -> bool {
+        self.is_unloaded.load(Acquire)
+    }
+
+    /// Whether a snapshot would replace the only copy of the data with nothing.
+    pub(super) fn has_data_only_in_files(&self) -> bool {
+        self.is_unloaded() || self.is_flushed.load(Acquire)
+    }
+
     /// A primary serves what it has, so no sync is awaited any more.
-    pub fn give_up(&self) {
+    pub fn give_up(&self, _all: &AllShards<'_>) {
         self.is_flushed.store(false, Release);
         self.old_data.set_absent(false);
     }
@@ -42,7 +53,7 @@ impl Store {
 
     /// Whether this member's data is only in its files.
     pub fn is_unloaded(&self) -> bool {
-        self.replacement.is_unloaded.load(Acquire)
+        self.replacement.is_unloaded()
     }
 
     /// Whether the data was dropped for a snapshot that is not loaded yet.
@@ -53,11 +64,6 @@ impl Store {
     /// Whether INFO and the probes show the node as loading.
     pub fn shows_as_loading(&self) -> bool {
         self.loading.is_loading() || self.old_data().is_hidden() || self.is_unloaded()
-    }
-
-    /// Whether a snapshot would replace the only copy of the data with nothing.
-    pub(super) fn has_data_only_in_files(&self) -> bool {
-        self.is_unloaded() || self.is_flushed()
     }
 
     /// Forgets what was known of the data that is about to be replaced. `is_flush` if no snapshot takes its place yet.

@@ -3,7 +3,7 @@
 use super::loading::{PendingDefinitions, RecoveryError};
 use super::recovery::{RecoveredAof, load_checkpoint, load_snapshot, recover};
 use super::snapshotter::{discard_leftovers, discard_sync_files, flush_file_name};
-use super::{AofLocation, Store};
+use super::{AofLocation, DataFolder, Store};
 use crate::shard::ShardMessage;
 use simurgh_kernel::disk::LogFile;
 use simurgh_kernel::{random, time};
@@ -35,7 +35,7 @@ async fn load(store: &Arc<Store>, config: &Config) -> Result<(Option<LogFile>, S
         let RecoveredAof { file, sealer, earlier_bytes, manifest, stream } = recover(store, &mut loaded).await?;
         store.log.tell_stream(StreamEvent::Resumed(Box::new(stream)));
         store.files.adopt(manifest, earlier_bytes, earlier_bytes + file.length());
-        discard_leftovers(store).await?;
+        discard_leftovers(&DataFolder::of(store)).await?;
         (Some(file), sealer, "append only file")
     } else {
         let found = if store.engine.as_ref().is_some_and(|engine| engine.root().is_some()) {

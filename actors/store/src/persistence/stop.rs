@@ -1,9 +1,9 @@
 //! What SHUTDOWN and signals write before the node may stop: the append-only file's first base, and the final snapshot.
 
-use super::AofLocation;
-use super::snapshotter::SnapshotJob;
 use super::snapshotter::deletion::{is_engine_gone, missing_increment};
 use super::snapshotter::replay_cost::ReplayCost;
+use super::snapshotter::{SnapshotHandles, SnapshotJob};
+use super::{AofLocation, DataFolder};
 use crate::control::pause::WriteFence;
 use crate::news::Topic;
 use crate::persistence::Store;
@@ -107,7 +107,7 @@ impl Store {
         let wait = self.shutdown.drain.join(live.config.replication.shutdown_seconds);
         self.pause.raise_fence(WriteFence::Shutdown);
         if pace == StopPace::Signalled {
-            self.request_acks(self.log.head().offset);
+            self.acks.request(self.log.head().offset);
             // A successor that stopped a moment later would have writes that this node lacks, and the group could not start without it.
             let _ = time::timeout(SIGNAL_SPREAD, self.news.until(Topic::Replicas, || wait.is_aborted())).await;
         }
@@ -140,7 +140,7 @@ impl Store {
         let _ = time::timeout(Duration::from_secs(1), self.shards.until_requests_end()).await;
         if self.has_lagging_replica(&counts) {
             tracing::info!("Waiting for replicas before shutting down");
-            self.request_acks(self.log.head().offset);
+            self.acks.request(self.log.head().offset);
         }
         let is_over = || wait.is_aborted() || !self.has_lagging_replica(&counts) || self.shutdown.is_asked();
         let patience = Duration::from_millis(wait.remaining_ms().unsigned_abs());
@@ -171,9 +171,9 @@ impl Store {
         if forced {
             self.shutdown.force();
         }
-        if is_engine_gone(self).await {
+        if is_engine_gone(&SnapshotHandles::of(self)).await {
             // Only this process can still read the data. The stop goes on whatever the outcome, as for a deleted log.
-            let may_save = !forced && !self.has_data_only_in_files() && !self.scripting.running.is_busy();
+            let may_save = !forced && !self.replacement.has_data_only_in_files() && !self.scripting.running.is_busy();
             if may_save {
                 self.save_before_stop().await;
             }
@@ -196,7 +196,7 @@ impl Store {
         if !self.base_before_stop().await {
             return false;
         }
-        if let Some(path) = missing_increment(self).await {
+        if let Some(path) = missing_increment(&DataFolder::of(self)).await {
             self.replace_deleted_log(&path).await;
         } else if saves || self.configuration.current().config.save_points.is_empty() {
             self.rewrite_before_stop().await;
@@ -207,7 +207,7 @@ impl Store {
     /// The stop goes on whatever the outcome, because whoever has deleted the whole data folder wants no data.
     async fn replace_deleted_log(&self, path: &str) {
         tracing::error!("{path} has been deleted or moved. The append-only file is written anew before exiting");
-        if self.has_data_only_in_files() || self.scripting.running.is_busy() {
+        if self.replacement.has_data_only_in_files() || self.scripting.running.is_busy() {
             return;
         }
         let quiet = self.snapshots.quiesce().await;
@@ -219,8 +219,9 @@ impl Store {
 
     /// Spares the next start a slow replay. The log has all data, so the stop goes on whatever the outcome.
     async fn rewrite_before_stop(&self) {
-        let cost = ReplayCost::of(self);
-        let is_possible = !self.may_have_open_end() && !self.log.status().refuses && !self.has_data_only_in_files();
+        let cost = ReplayCost::of(&DataFolder::of(self), &self.layout);
+        let is_possible =
+            !self.may_have_open_end() && !self.log.status().refuses && !self.replacement.has_data_only_in_files();
         if !cost.is_high_at_stop() || !is_possible || self.scripting.running.is_busy() {
             return;
         }

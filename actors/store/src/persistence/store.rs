@@ -13,12 +13,10 @@ use crate::memory::reaper::Reaper;
 use crate::news::{News, Topic};
 use crate::persistence::engine::{OpenedEngine, StorageEngine};
 use crate::persistence::loading::LoadProgress;
-use crate::role::{Replication, RolePublisher};
+use crate::role::{AckRequests, Replication, RolePublisher};
 use crate::services;
-use crate::shard::census::LastVisits;
-use crate::shard::context::ShardContext;
-use crate::shard::local_expiries::LocalExpiries;
-use crate::shard::{AllShards, ShardMailbox, ShardMessage};
+use crate::shard::context::{ShardContext, SharedParts};
+use crate::shard::{ShardMailbox, ShardMessage};
 use crate::stats::Stats;
 use crate::stats::allocator::Allocator;
 use simurgh_kernel::actor::{ServiceFigures, Supervisor};
@@ -34,7 +32,6 @@ use simurgh_storage::cold::Tier;
 use simurgh_storage::{KeyHasher, Layout};
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// How many shards each thread gets, so that two threads seldom meet at one.
@@ -56,16 +53,16 @@ pub struct Store {
     pub(crate) replication: Arc<Replication>,
     /// `None` once a node has taken it. A store without a node keeps the role of its configuration.
     role_publisher: Option<RolePublisher>,
-    /// A GETACK follows every offset below this.
-    acks_asked_at: AtomicU64,
-    pub(super) replacement: Replacement,
+    pub(super) acks: Arc<AckRequests>,
+    pub(super) replacement: Arc<Replacement>,
+    pub(crate) idleness: Arc<Idleness>,
     pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) engine: Option<StorageEngine>,
+    pub(crate) engine: Option<Arc<StorageEngine>>,
     pub(crate) files: Arc<AofFiles>,
-    pub(crate) snapshots: Snapshots,
+    pub(crate) snapshots: Arc<Snapshots>,
     pub(crate) news: Arc<News>,
     pub(crate) supervisor: Arc<Supervisor>,
-    pub(crate) loading: LoadProgress,
+    pub(crate) loading: Arc<LoadProgress>,
     pub(crate) pause: Arc<Pause>,
     pub(crate) shutdown: Arc<Shutdown>,
     pub(crate) scripting: Arc<Scripting>,
@@ -102,6 +99,22 @@ impl Store {
         &self.replication
     }
 
+    #[inline]
+    pub fn acks(&self) -> &Arc<AckRequests> {
+        &self.acks
+    }
+
+    #[inline]
+    pub fn replacement(&self) -> &Arc<Replacement> {
+        &self.replacement
+    }
+
+    /// Whether the timers may sleep.
+    #[inline]
+    pub fn idleness(&self) -> &Arc<Idleness> {
+        &self.idleness
+    }
+
     /// The data folder.
     #[inline]
     pub fn disk(&self) -> &Arc<dyn Disk> {
@@ -111,7 +124,7 @@ impl Store {
     /// `None` if all data is in memory.
     #[inline]
     pub fn engine(&self) -> Option<&StorageEngine> {
-        self.engine.as_ref()
+        self.engine.as_deref()
     }
 
     #[inline]
@@ -193,9 +206,7 @@ impl Store {
         let news = Arc::<News>::default();
         let log = Arc::new(Log::new(BacklogLimits::of(config), settings.renames(), cores, news.clone()));
         let role_publisher = RolePublisher::new(config.replication.primary.clone());
-        let parts = ShardContext {
-            layout: layout.clone(),
-            reaper: Reaper::start(memory.clone(), stats.clone())?,
+        let parts = SharedParts {
             memory,
             stats,
             configuration: Arc::new(Configuration::new(settings, news.clone())),
@@ -203,39 +214,34 @@ impl Store {
             replication: role_publisher.published().clone(),
             pause: Arc::new(Pause::new(news.clone())),
             shutdown: Arc::new(Shutdown::new(news.clone())),
-            debug: Arc::default(),
-            idleness: Idleness::new(news.clone()),
-            last_visits: LastVisits::new(shards),
-            local_expiries: LocalExpiries::default(),
-            committer: None,
-            seed,
+            idleness: Arc::new(Idleness::new(news.clone())),
         };
+        let context = ShardContext::new(layout.clone(), parts.clone(), seed)?;
+        let tuning = Tuning { spins, readers: cores, wide: Knob::WideHold.or(WIDE_SHARDS) };
         Ok(Self {
+            shards: Arc::new(ShardMailbox::new(context, tuning)),
             layout,
             hash_seed,
-            memory: parts.memory.clone(),
+            memory: parts.memory,
+            acks: Arc::new(AckRequests::new(log.clone(), parts.replication.clone())),
             log,
-            replication: parts.replication.clone(),
+            replication: parts.replication,
             role_publisher: Some(role_publisher),
-            acks_asked_at: AtomicU64::new(0),
-            replacement: Replacement::default(),
+            replacement: Arc::default(),
+            idleness: parts.idleness,
             disk,
             engine: None,
             files: Arc::default(),
-            snapshots: Snapshots::new(news.clone()),
+            snapshots: Arc::new(Snapshots::new(news.clone())),
             news,
             supervisor: Supervisor::new(services::ALL),
-            loading: LoadProgress::default(),
-            pause: parts.pause.clone(),
-            shutdown: parts.shutdown.clone(),
+            loading: Arc::default(),
+            pause: parts.pause,
+            shutdown: parts.shutdown,
             scripting: Arc::new(Scripting::new(seed)),
-            indexes: parts.indexes.clone(),
-            configuration: parts.configuration.clone(),
-            stats: parts.stats.clone(),
-            shards: Arc::new(ShardMailbox::new(
-                parts,
-                Tuning { spins, readers: cores, wide: Knob::WideHold.or(WIDE_SHARDS) },
-            )),
+            indexes: parts.indexes,
+            configuration: parts.configuration,
+            stats: parts.stats,
         })
     }
 
@@ -249,34 +255,20 @@ impl Store {
         self.role_publisher.take().expect("a store has one node")
     }
 
-    /// The role's actor has published another primary, or none.
-    pub fn enter_epoch(&self, _all: &AllShards<'_>, is_primary: bool) {
-        self.acks_asked_at.store(0, Ordering::Relaxed);
-        if is_primary {
-            self.replacement.give_up();
-        }
-    }
-
     /// The secret of the hash that places keys. An upgrade passes it on, so that SCAN cursors stay valid.
     pub fn hash_seed(&self) -> u64 {
         self.hash_seed
     }
 
-    /// Whether the timers may sleep.
-    #[inline]
-    pub fn idleness(&self) -> &Idleness {
-        &self.shards.context.idleness
-    }
-
     /// Frees large values on a thread of its own.
     pub fn reaper(&self) -> &Reaper {
-        &self.shards.context.reaper
+        self.shards.context.reaper()
     }
 
     /// Makes an empty store hash its keys as another one does.
     pub fn set_hash_seed(&mut self, seed: u64) {
         (self.hash_seed, self.layout.hasher) = (seed, KeyHasher::for_mode(seed, self.layout.hasher.is_for_cluster()));
-        self.unshared_shards().context.layout = self.layout.clone();
+        self.share_layout();
     }
 
     /// Makes an empty store a cache over an engine.
@@ -286,8 +278,14 @@ impl Store {
                 (root.hash_seed, KeyHasher::for_mode(root.hash_seed, root.is_for_cluster));
         }
         let engine = opened.into_engine(&self.layout.hasher, &self.configuration.current().config);
-        (self.layout.tier, self.engine) = (Some(engine.tier.clone()), Some(engine));
-        self.unshared_shards().context.layout = self.layout.clone();
+        self.layout.tier = Some(engine.tier.clone());
+        self.engine = Some(Arc::new(engine));
+        self.share_layout();
+    }
+
+    fn share_layout(&mut self) {
+        let layout = self.layout.clone();
+        self.unshared_shards().context.set_layout(layout);
     }
 
     /// The storage engine as shards see it, if there is one.
@@ -298,7 +296,9 @@ impl Store {
 
     /// Asks for a checkpoint, whatever has changed. Does nothing without a storage engine.
     pub fn want_checkpoint(&self) {
-        self.engine.iter().for_each(StorageEngine::want_checkpoint);
+        if let Some(engine) = &self.engine {
+            engine.want_checkpoint();
+        }
     }
 
     /// Releases the storage engine of a store that does not run, if it has one.
@@ -313,22 +313,10 @@ impl Store {
         self.engine.is_none() && !config.save_points.is_empty()
     }
 
-    /// Whether the append-only file waits for a base, and the last try to write one has failed.
-    pub fn fails_to_write_base(&self) -> bool {
-        self.log.status().stage.lacks_base() && self.snapshots.status().rewrites.failures > 0
-    }
-
     /// Whether writes are refused because the last snapshot has failed.
+    #[inline]
     pub fn is_stopped_by_failed_save(&self, config: &Config) -> bool {
-        config.stop_writes_on_save_error && self.counts_on_snapshots(config) && self.snapshots.save_failed()
-    }
-
-    /// Asks replicas to acknowledge now, unless such a request already follows `offset`.
-    pub fn request_acks(&self, offset: u64) {
-        let has_replicas = !self.replication.peers().replicas.is_empty();
-        if has_replicas && self.acks_asked_at.fetch_max(offset + 1, Ordering::AcqRel) <= offset {
-            self.log.append_transient(None, &[b"REPLCONF", b"GETACK", b"*"]);
-        }
+        self.engine.is_none() && self.snapshots.stops_writes(config)
     }
 
     /// Whether more than `max` bytes are in use.
@@ -394,11 +382,5 @@ impl Store {
         let (running, backlog) = (self.layout.shards as u64, self.shards.backlog() as u64);
         let shards = ServiceFigures { service: services::SHARD, running, backlog, restarts: 0 };
         [shards].into_iter().chain(self.supervisor.figures()).collect()
-    }
-
-    /// Stops the node, so that it acknowledges nothing that may be lost.
-    pub async fn fail(&self, why: &str) -> ! {
-        tracing::error!("{why}; the server stops, so that nothing is acknowledged that may not be on the disk");
-        core::abort_node()
     }
 }

@@ -4,7 +4,7 @@
 
 use super::loading::{LoadedData, Loader, PIECE, RecoveryError, disk_error};
 use super::manifest_file::current_manifest;
-use super::{AofLocation, Store};
+use super::{AofLocation, DataFolder, Store};
 use crate::news::Topic;
 use crate::shard::{AllShards, ShardMessage};
 use simurgh_cluster::replication::IncrementPlace;
@@ -87,7 +87,7 @@ async fn search_from(
 ) -> Result<Option<IncrementPlace>, RecoveryError> {
     let location = AofLocation::of(store);
     let mut search = OffsetSearch::new(offset);
-    let manifest = current_manifest(store, &location).await?;
+    let manifest = current_manifest(&DataFolder::of(store), &location).await?;
     for file in manifest.increments().iter().filter(|file| file.sequence >= start.sequence) {
         let path = location.path(&file.name);
         let mut window = Knob::FilePiece.or(PIECE);
@@ -118,7 +118,7 @@ async fn search_from(
 pub async fn load_files(store: &Arc<Store>, end: Option<IncrementPlace>) -> Result<LoadedData, RecoveryError> {
     planted!(CutKeepsEnd, let end = None::<IncrementPlace>);
     let location = AofLocation::of(store);
-    let manifest = current_manifest(store, &location).await?;
+    let manifest = current_manifest(&DataFolder::of(store), &location).await?;
     let bytes = store.files.bytes();
     store.loading.begin(bytes);
     let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;

@@ -13,6 +13,7 @@ use crate::memory::reaper::Reaper;
 use crate::role::Replication;
 use crate::stats::Stats;
 use simurgh_storage::{Effects, Layout, Random, Shard, Shards};
+use std::io;
 use std::sync::{Arc, Weak};
 
 /// Passes on what a message has changed. The node does that, because waiting commands and subscribers hear of it too.
@@ -27,27 +28,71 @@ pub trait Committer: Send + Sync {
     fn has_listeners(&self) -> bool;
 }
 
+/// What the shards share with the rest of the store.
+#[derive(Clone)]
+pub(crate) struct SharedParts {
+    pub configuration: Arc<Configuration>,
+    pub memory: Arc<Gauge>,
+    pub stats: Arc<Stats>,
+    pub indexes: Arc<Indexes>,
+    pub replication: Arc<Replication>,
+    pub pause: Arc<Pause>,
+    pub shutdown: Arc<Shutdown>,
+    pub idleness: Arc<Idleness>,
+}
+
+/// Only shards see the shared parts here, so whoever may send a shard a message gets none of them by that.
 pub struct ShardContext {
-    pub(crate) layout: Layout,
-    pub(crate) configuration: Arc<Configuration>,
-    pub(crate) memory: Arc<Gauge>,
-    pub(crate) reaper: Reaper,
-    pub(crate) stats: Arc<Stats>,
-    pub(crate) indexes: Arc<Indexes>,
-    pub(crate) replication: Arc<Replication>,
-    pub(crate) pause: Arc<Pause>,
-    pub(crate) shutdown: Arc<Shutdown>,
+    pub(super) layout: Layout,
+    pub(super) configuration: Arc<Configuration>,
+    pub(super) memory: Arc<Gauge>,
+    pub(super) reaper: Reaper,
+    pub(super) stats: Arc<Stats>,
+    pub(super) indexes: Arc<Indexes>,
+    pub(super) replication: Arc<Replication>,
+    pub(super) pause: Arc<Pause>,
+    pub(super) shutdown: Arc<Shutdown>,
     pub debug: Arc<DebugSwitches>,
-    pub idleness: Idleness,
+    pub(super) idleness: Arc<Idleness>,
     pub last_visits: LastVisits,
     pub local_expiries: LocalExpiries,
     /// `None` in an offline tool.
-    pub(crate) committer: Option<Weak<dyn Committer>>,
+    pub(super) committer: Option<Weak<dyn Committer>>,
     /// Seeds every random generator of the node.
     pub(crate) seed: u64,
 }
 
 impl ShardContext {
+    /// Fails if the reaper's thread cannot be started.
+    pub(crate) fn new(layout: Layout, parts: SharedParts, seed: u64) -> io::Result<Self> {
+        let SharedParts { configuration, memory, stats, indexes, replication, pause, shutdown, idleness } = parts;
+        Ok(Self {
+            reaper: Reaper::start(memory.clone(), stats.clone())?,
+            last_visits: LastVisits::new(layout.shards),
+            layout,
+            configuration,
+            memory,
+            stats,
+            indexes,
+            replication,
+            pause,
+            shutdown,
+            idleness,
+            debug: Arc::default(),
+            local_expiries: LocalExpiries::default(),
+            committer: None,
+            seed,
+        })
+    }
+
+    pub(crate) fn set_layout(&mut self, layout: Layout) {
+        self.layout = layout;
+    }
+
+    pub(crate) fn reaper(&self) -> &Reaper {
+        &self.reaper
+    }
+
     /// A generator of its own for each `number`.
     pub fn random_for(&self, number: u64) -> Random {
         Random::new(self.seed ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15))

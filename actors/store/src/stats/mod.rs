@@ -177,6 +177,11 @@ pub struct Stats {
 }
 
 impl Stats {
+    /// `used_memory`: the `allocated` bytes without the latency histograms, which do not count against `maxmemory` either.
+    pub fn used_memory(&self, allocated: usize) -> usize {
+        allocated.saturating_sub(self.commands.histogram_bytes())
+    }
+
     /// For a node with `cores` cores of connections.
     pub fn new(cores: usize) -> Self {
         Self {

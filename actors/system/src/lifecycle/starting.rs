@@ -166,6 +166,6 @@ async fn start_ring(node: Arc<Node>, core: usize) {
 impl Running {
     /// The last step of a start.
     pub(super) fn start_replication(&self) {
-        simurgh_replication::role::start(&self.node, simurgh_admin::dispatch, &self.cores[0]);
+        simurgh_replication::start_role(&self.node, simurgh_admin::dispatch, &self.cores[0]);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::StorageEngine;
 use super::pace::written_bytes_max;
-use crate::persistence::{AofLocation, Store};
+use crate::persistence::DataFolder;
 use simurgh_engines::EngineStatus;
 use simurgh_kernel::{blocking, time};
 use simurgh_protocol::config::Config;
@@ -85,15 +85,15 @@ impl DiskSpace {
     }
 
     /// Measures the engine's files and the room beside them.
-    pub async fn measure(&mut self, store: &Store, engine: &StorageEngine) {
+    pub async fn measure(&mut self, folder: &DataFolder, engine: &StorageEngine) {
         let disk = engine.disk();
         if let Ok(bytes) = blocking::run(move || disk.disk_bytes()).await {
             engine.figures.disk_bytes.store(bytes, Relaxed);
         }
-        let free = store.disk.free_bytes(&AofLocation::of(store).folder).await.unwrap_or(u64::MAX);
+        let free = folder.disk.free_bytes(&folder.location().folder).await.unwrap_or(u64::MAX);
         let disk_bytes = engine.figures.disk_bytes.load(Relaxed);
-        let room_bytes = free.saturating_add(disk_bytes + store.files.bytes());
-        let reserve = reserve_bytes(&store.configuration.current().config, disk_bytes, room_bytes);
+        let room_bytes = free.saturating_add(disk_bytes + folder.files.bytes());
+        let reserve = reserve_bytes(&folder.configuration.current().config, disk_bytes, room_bytes);
         engine.figures.reserve_bytes.store(reserve, Relaxed);
         match (engine.is_disk_short.swap(free < reserve, Relaxed), free < reserve) {
             (false, true) => tracing::warn!(
@@ -103,11 +103,11 @@ impl DiskSpace {
             (true, false) => tracing::info!("The storage engine's disk has room again"),
             (true, true) | (false, false) => {}
         }
-        engine.review_grace(store, free);
+        engine.review_grace(folder, free);
     }
 
     /// Begins a compaction if one is due. Nothing may be left to store or to sweep.
-    pub async fn compact_if_due(&mut self, store: &Store, engine: &StorageEngine) {
+    pub async fn compact_if_due(&mut self, folder: &DataFolder, engine: &StorageEngine) {
         let (data_bytes, disk_bytes) = (engine.data_bytes(), engine.figures.disk_bytes.load(Relaxed));
         let (now_ns, written_bytes) = (time::monotonic_ns(), engine.figures.written_bytes.load(Relaxed));
         self.peak_bytes = self.peak_bytes.max(data_bytes);
@@ -118,7 +118,7 @@ impl DiskSpace {
         let is_pressing =
             engine.is_disk_short() && now_ns - self.compacted.0 > SHORT_REST_NS && written_bytes != self.compacted.1;
         let is_settled = engine.state.lock().is_settled() && !self.status.is_compacting;
-        let is_storing = store.snapshots.status().checkpoint.is_some();
+        let is_storing = folder.snapshots.status().checkpoint.is_some();
         if !is_settled || is_storing || !(has_shrunk || is_pressing || engine.wants_compaction.load(Relaxed)) {
             return;
         }

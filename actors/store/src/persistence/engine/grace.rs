@@ -2,7 +2,7 @@
 //! ends that. So for a while, neither the flush nor a save point begins one. New writes and operators still do.
 
 use super::StorageEngine;
-use crate::persistence::Store;
+use crate::persistence::DataFolder;
 use simurgh_kernel::time;
 use simurgh_log::AofStage;
 use simurgh_protocol::knobs::Knob;
@@ -25,15 +25,15 @@ impl StorageEngine {
         self.state.lock().flushed_ns.get_or_insert_with(time::monotonic_ns);
     }
 
-    pub(super) fn flush_grace(&self, store: &Store) -> FlushGrace {
+    pub(super) fn flush_grace(&self, folder: &DataFolder) -> FlushGrace {
         // This finds FLUSHDB, and a flush that a start has replayed.
         let used = self.tier.used_space_ids();
         if self.root().is_some_and(|root| root.spaces.values().any(|space| !used.contains(space))) {
             self.note_flush();
         }
         let Some(flushed_ns) = self.state.lock().flushed_ns else { return FlushGrace::NoFlush };
-        let is_logged = store.log.status().stage == AofStage::On && !store.log.status().refuses;
-        let seconds = store.configuration.current().config.engine_flush_grace_seconds;
+        let is_logged = folder.log.status().stage == AofStage::On && !folder.log.status().refuses;
+        let seconds = folder.configuration.current().config.engine_flush_grace_seconds;
         let is_small = seconds > 0 && self.figures.disk_bytes.load(Relaxed) <= SMALL_BYTES;
         let grace_ms = 1000 * if is_small { seconds.max(SMALL_GRACE_SECONDS) } else { seconds };
         let is_recent = time::monotonic_ns().saturating_sub(flushed_ns) / 1_000_000 < Knob::FlushGrace.or(grace_ms);
@@ -41,8 +41,8 @@ impl StorageEngine {
     }
 
     /// Ends the grace if the disk has less room than the engine takes, because the flush may be meant to make room.
-    pub(super) fn review_grace(&self, store: &Store, free_bytes: u64) {
-        if self.state.lock().flushed_ns.is_none() || store.log.status().may_be_cut {
+    pub(super) fn review_grace(&self, folder: &DataFolder, free_bytes: u64) {
+        if self.state.lock().flushed_ns.is_none() || folder.log.status().may_be_cut {
             return;
         }
         if free_bytes < self.figures.disk_bytes.load(Relaxed) || self.is_disk_short() {

@@ -31,7 +31,7 @@ impl LeftoverSweeper {
         let end_ns = time::monotonic_ns() + ROUND_NS;
         for _ in (0..STEPS).take_while(|_| time::monotonic_ns() < end_ns) {
             // An upgrade pauses the clients before it closes the engine.
-            let may_go_on = !store.shutdown.is_asked() && !store.shards.context.pause.is_active();
+            let may_go_on = !store.shutdown.is_asked() && !store.pause.is_active();
             let Some(sweep) = self.sweeps.last_mut().filter(|_| may_go_on) else { return };
             store.shards.ask(&[sweep.shard], ShardMessage::SweepLeftovers(sweep)).await;
             if sweep.is_waiting {

@@ -1,23 +1,23 @@
 //! Renames the snapshot that a folder had before its data moved into an engine. Checkpoints do not renew that file, so a Redis that is
 //! started on the folder later would serve outdated keys without a warning.
 
-use crate::persistence::Store;
+use crate::persistence::DataFolder;
 use std::io::ErrorKind;
 
 const SUFFIX: &str = ".before-engine";
 
 /// Comes behind the folder's first checkpoint, which has all that the snapshot has.
-pub(super) async fn set_aside(store: &Store) {
+pub(super) async fn set_aside(folder: &DataFolder) {
     let has_saved = {
-        let state = store.snapshots.status();
+        let state = folder.snapshots.status();
         state.active.is_some() || state.saves.count + state.full_syncs.count > 0
     };
     if has_saved {
         return;
     }
-    let snapshot = store.configuration.current().config.names.db_file_name.clone();
+    let snapshot = folder.configuration.current().config.names.db_file_name.clone();
     let aside = format!("{snapshot}{SUFFIX}");
-    match store.disk.rename(&snapshot, &aside).await {
+    match folder.disk.rename(&snapshot, &aside).await {
         Ok(()) => tracing::info!(
             "The storage engine has the data now, so {snapshot} is renamed to {aside}. Delete it at will"
         ),

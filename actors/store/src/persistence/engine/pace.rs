@@ -6,6 +6,7 @@ use super::checkpointer::CheckpointMessage;
 use super::grace::FlushGrace;
 use crate::news::Topic;
 use crate::persistence::Store;
+use crate::persistence::snapshotter::SnapshotHandles;
 use simurgh_kernel::time;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::config::MaxMemoryPolicy;
@@ -191,36 +192,36 @@ impl StorageEngine {
         store.news.until(Topic::Engine, || may_go_on() || self.is_failing() || store.shutdown.is_asked()).await;
     }
 
-    pub(super) fn is_checkpoint_due(&self, store: &Store) -> bool {
-        let (live, now_ms, backlog) = (store.configuration.current(), time::wall_ms(), self.tier.backlog());
+    pub(super) fn is_checkpoint_due(&self, handles: &SnapshotHandles) -> bool {
+        let (live, now_ms, backlog) = (handles.folder.configuration.current(), time::wall_ms(), self.tier.backlog());
         let is_wanted = self.state.lock().is_wanted;
         let has_outdated_quota = self.state.lock().has_outdated_quota;
         let lacks_root = self.root().is_none();
-        let grace = self.flush_grace(store);
-        let is_memory_short = store.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;
+        let grace = self.flush_grace(&handles.folder);
+        let is_memory_short = handles.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;
         let cache = if is_memory_short { Cache::Short } else { Cache::Roomy };
         let is_needed =
             backlog.keys > 0 && (self.is_starved.load(Relaxed) || self.is_full.load(Relaxed) || self.is_disk_short());
-        let state = store.snapshots.status();
+        let state = handles.folder.snapshots.status();
         let pause_ms =
             state.rewrites.failures.checked_sub(1).map_or(0, |doublings| 100 << doublings.min(RETRY_DOUBLINGS_MAX));
         let is_time = match grace {
             FlushGrace::NoFlush => {
-                has_outdated_quota || state.is_save_point_met(&live.config, store.stats.changes.get(), now_ms)
+                has_outdated_quota || state.is_save_point_met(&live.config, handles.changes(), now_ms)
             }
             FlushGrace::Lasts => false,
             FlushGrace::Over => true,
         };
-        let is_asked = is_wanted || state.rewrite_scheduled || store.log.status().stage.lacks_base();
+        let is_asked = is_wanted || state.rewrite_scheduled || handles.folder.log.status().stage.lacks_base();
         let is_useful = lacks_root
             || is_needed
             || is_time
-            || store.files.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
+            || handles.folder.files.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
             || self.is_behind(&live.config)
             || reaches(backlog, &live.config, cache, 1);
         state.checkpoint.is_none()
             && now_ms.abs_diff(state.rewrites.tried_ms) >= pause_ms
-            && (is_asked || (is_useful && !store.log.status().may_be_cut))
+            && (is_asked || (is_useful && !handles.folder.log.status().may_be_cut))
     }
 }
 

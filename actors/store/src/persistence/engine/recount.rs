@@ -2,7 +2,8 @@
 
 use super::StorageEngine;
 use crate::persistence::Store;
-use crate::shard::ShardMessage;
+use crate::persistence::snapshotter::SnapshotHandles;
+use crate::shard::{ShardMailbox, ShardMessage};
 use simurgh_kernel::{blocking, time};
 use simurgh_storage::residence::UNREAD_KEYS_MAX;
 use std::sync::Arc;
@@ -42,7 +43,7 @@ impl StorageEngine {
     pub async fn make_counts_exact(&self, store: &Store) -> ExactCounts {
         self.exact_counters.fetch_add(1, Relaxed);
         let exact = ExactCounts(self.exact_counters.clone());
-        recount(store, self).await;
+        recount(&store.shards, self).await;
         exact
     }
 }
@@ -55,26 +56,26 @@ impl Store {
 }
 
 /// Settles the keys that are unread now.
-pub(super) async fn recount(store: &Store, engine: &StorageEngine) {
+pub(super) async fn recount(mailbox: &ShardMailbox, engine: &StorageEngine) {
     if !engine.has_unread_keys() {
         return;
     }
     let mut unread = Vec::new();
-    store.shards.ask_all(ShardMessage::ListUnread(&mut unread)).await;
+    mailbox.ask_all(ShardMessage::ListUnread(&mut unread)).await;
     let (mut shards, keys): (Vec<_>, Vec<_>) = unread.into_iter().unzip();
     shards.dedup();
     let (tier, view) = (engine.tier.clone(), engine.tier.view());
     // Failures are counted, and reported by the checkpoint.
     let _ = blocking::read(move || keys.iter().try_for_each(|key| key.read(&tier, &*view))).await;
-    store.shards.ask(&shards, ShardMessage::SettleRead).await;
+    mailbox.ask(&shards, ShardMessage::SettleRead).await;
 }
 
 /// Keeps the unread keys few. It is not the checkpointer's work, because a checkpoint may take seconds.
-pub(super) async fn recount_regularly(store: Arc<Store>) {
-    let Some(engine) = &store.engine else { return };
-    while !store.shutdown.is_asked() {
+pub(super) async fn recount_regularly(handles: Arc<SnapshotHandles>) {
+    let Some(engine) = &handles.engine else { return };
+    while !handles.is_stopping() {
         let pause = if engine.has_unread_keys() { BUSY_PAUSE } else { IDLE_PAUSE };
-        recount(&store, engine).await;
-        store.idleness().pause(pause).await;
+        recount(&handles.shards, engine).await;
+        handles.idleness.pause(pause).await;
     }
 }

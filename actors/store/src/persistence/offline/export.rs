@@ -5,7 +5,7 @@ use crate::persistence::engine::{EngineOpener, open_engine};
 use crate::persistence::loading::{LoadedData, Loader};
 use crate::persistence::recovery::read_manifest;
 use crate::persistence::snapshotter::cut::PendingSnapshot;
-use crate::persistence::snapshotter::{SnapshotJob, SnapshotTarget, SyncTransfer, writing};
+use crate::persistence::snapshotter::{SnapshotHandles, SnapshotJob, SnapshotTarget, SyncTransfer, writing};
 use crate::persistence::{AofLocation, Store};
 use crate::shard::ShardMessage;
 use crate::verdict::Verdict;
@@ -95,10 +95,11 @@ pub async fn export_engine(
     store.shards.suspend().await.send(ShardMessage::Load(shards));
     let (target, head) = (SnapshotTarget::Links(vec![sender]), store.log.head());
     let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: None };
-    let cut = PendingSnapshot::cut(&store, &mut store.shards.suspend().await, SnapshotJob::FullSync, Some(transfer));
+    let handles = SnapshotHandles::of(&store);
+    let cut = PendingSnapshot::cut(&handles, &mut store.shards.suspend().await, SnapshotJob::FullSync, Some(transfer));
     let (begun, ended) = cut.expect("no other snapshot has begun");
-    let (plan, written) = (begun.active.plan.clone(), store.clone());
-    core::spawn(async move { _ = writing::perform(&written, begun, None).await });
+    let plan = begun.active.plan.clone();
+    core::spawn(async move { _ = writing::perform(&handles, begun, None).await });
     while let Some(piece) = pieces.recv().await {
         write(&piece).map_err(|error| RecoveryError::Save(error.to_string()))?;
     }

@@ -1,7 +1,6 @@
 //! The cut of a snapshot or a checkpoint: the moment whose contents it has.
 
-use super::{ActiveSnapshot, SnapshotJob, SnapshotOutcome, SyncTransfer};
-use crate::persistence::Store;
+use super::{ActiveSnapshot, SnapshotHandles, SnapshotJob, SnapshotOutcome, SyncTransfer};
 use crate::shard::snapshot::SnapshotCut;
 use crate::shard::{AllShards, ShardMessage};
 use simurgh_kernel::lock::Lock;
@@ -47,13 +46,13 @@ pub type SnapshotEnd = oneshot::Receiver<SnapshotOutcome>;
 impl PendingSnapshot {
     /// Fixes the current contents of the shards as the snapshot. Returns `None` if another snapshot is running, or the data is unloaded.
     pub fn cut(
-        store: &Store,
+        handles: &SnapshotHandles,
         all: &mut AllShards<'_>,
         job: SnapshotJob,
         transfer: Option<SyncTransfer>,
     ) -> Option<(Self, SnapshotEnd)> {
-        let live = store.configuration.current();
-        if !store.snapshots.status().may_cut() || store.is_unloaded() {
+        let live = handles.folder.configuration.current();
+        if !handles.folder.snapshots.status().may_cut() || handles.is_unloaded() {
             return None;
         }
         let slots = transfer.as_ref().and_then(|transfer| transfer.slots.clone());
@@ -65,17 +64,17 @@ impl PendingSnapshot {
         let (now_ms, policy) = (time::wall_ms(), live.config.max_memory_policy);
         let keeps_access = policy.is_lfu() || policy.is_lru() || policy.is_lrm() || policy.is_density();
         let access = keeps_access.then_some((live.storage.access, now_ms));
-        let mut plan = SnapshotPlan::new(format, access, live.config.rdb_compression, &store.layout.hasher);
+        let mut plan = SnapshotPlan::new(format, access, live.config.rdb_compression, &handles.shards.layout().hasher);
         plan.dialect = transfer.as_ref().map_or(plan.dialect, |transfer| transfer.dialect);
         plan.notes_types = transfer.is_some() && slots.is_none();
         plan.slots = slots;
-        plan.alarm = Some((CONGESTED_BYTES as u64, store.snapshots.was_congested.clone()));
+        plan.alarm = Some((CONGESTED_BYTES as u64, handles.folder.snapshots.was_congested.clone()));
         if sim_hooks::is_on() {
             // Simulated collections are small.
             plan = plan.with_large_bytes(0);
         }
         let plan = Arc::new(plan);
-        store.memory.transient.add_snapshot(&plan);
+        handles.memory.transient.add_snapshot(&plan);
         let mut cut = SnapshotCut::default();
         all.send(ShardMessage::Cut(&plan, &mut cut));
         let SnapshotCut { hints, cold, keys } = cut;
@@ -87,38 +86,37 @@ impl PendingSnapshot {
             keys_total: keys,
             length: Default::default(),
         };
-        let (begun, waits) = Self::register(store, all, active, transfer);
+        let (begun, waits) = Self::register(handles, all, active, transfer);
         Some((PendingSnapshot { hints, cold: Lock::new(cold), ..begun }, waits))
     }
 
     /// Enters a snapshot or a checkpoint in the queue, and notes all that it needs of its cut beside the keys.
     pub fn register(
-        store: &Store,
+        handles: &SnapshotHandles,
         _all: &AllShards<'_>,
         active: ActiveSnapshot,
         transfer: Option<SyncTransfer>,
     ) -> (Self, SnapshotEnd) {
         let active = Arc::new(active);
-        store.snapshots.change(|queue| queue.began(active.clone()));
-        let mode = mode_of(&store.configuration.current().config);
-        let switch = if active.job == SnapshotJob::Rewrite { store.log.cut(&active.plan, mode) } else { None };
-        let position = (store.log.status().mode != FsyncMode::Off).then(|| store.log.stream().end);
-        let stream = transfer.as_ref().map_or_else(|| store.log.head(), |it| it.head);
+        handles.folder.snapshots.change(|queue| queue.began(active.clone()));
+        let mode = mode_of(&handles.folder.configuration.current().config);
+        let switch = if active.job == SnapshotJob::Rewrite { handles.folder.log.cut(&active.plan, mode) } else { None };
+        let position = (handles.folder.log.status().mode != FsyncMode::Off).then(|| handles.folder.log.stream().end);
+        let stream = transfer.as_ref().map_or_else(|| handles.folder.log.head(), |it| it.head);
         let (ended, waits) = oneshot::channel();
         let is_whole = active.plan.slots.is_none();
-        let sources = || store.scripting.libraries().all().map(|library| library.source.clone().into()).collect();
         let begun = PendingSnapshot {
             active,
             hints: Vec::new(),
-            libraries: if is_whole { sources() } else { Vec::new() },
-            catalog: if is_whole { store.indexes.index_set().catalog.clone() } else { Catalog::default() },
+            libraries: if is_whole { handles.libraries() } else { Vec::new() },
+            catalog: if is_whole { handles.catalog() } else { Catalog::default() },
             position,
             stream,
-            is_replicated: store.log.stream().is_continuable,
+            is_replicated: handles.folder.log.stream().is_continuable,
             transfer,
             cold: Lock::default(),
-            changes: store.stats.changes.get(),
-            replay_steps: store.layout.replay_steps.load(Relaxed),
+            changes: handles.changes(),
+            replay_steps: handles.shards.layout().replay_steps.load(Relaxed),
             switch,
             ended,
         };
@@ -126,13 +124,13 @@ impl PendingSnapshot {
     }
 
     /// Takes it out of the queue, and reports its outcome.
-    pub fn end(self, store: &Store, outcome: SnapshotOutcome) {
-        store.snapshots.change(|queue| {
+    pub fn end(self, handles: &SnapshotHandles, outcome: SnapshotOutcome) {
+        handles.folder.snapshots.change(|queue| {
             queue.ended(&self.active, &outcome, time::wall_ms(), self.changes);
             // In the same step, so that a client that has waited for the first base finds no rewrite in progress.
             if self.active.job == SnapshotJob::Rewrite && outcome.is_ok() {
-                store.log.tell(LogEvent::File(AofEvent::BaseInstalled));
-                store.layout.replay_steps.fetch_sub(self.replay_steps, Relaxed);
+                handles.folder.log.tell(LogEvent::File(AofEvent::BaseInstalled));
+                handles.shards.layout().replay_steps.fetch_sub(self.replay_steps, Relaxed);
             }
         });
         // BGSAVE keeps no receiver.

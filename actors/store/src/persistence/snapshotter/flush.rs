@@ -5,7 +5,7 @@
 use super::{SnapshotJob, SnapshotMessage, keyless_snapshot};
 use crate::news::Topic;
 use crate::persistence::loading::disk_error;
-use crate::persistence::{Store, write_new};
+use crate::persistence::{DataFolder, Store, write_new};
 use simurgh_kernel::time;
 use simurgh_log::AofStage;
 use simurgh_storage::aof::manifest::temporary_name;
@@ -67,7 +67,7 @@ impl Store {
         let temporary = flush_file_name(&name);
         let replaced = async {
             write_new(self.disk.as_ref(), &temporary, snapshot.clone()).await?;
-            last.replace(self, &temporary, &name).await.map_err(disk_error(&name))
+            last.replace(&DataFolder::of(self), &temporary, &name).await.map_err(disk_error(&name))
         };
         let Err(error) = replaced.await else { return Ok(()) };
         tracing::error!(

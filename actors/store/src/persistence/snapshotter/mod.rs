@@ -5,6 +5,7 @@
 //!
 //! | file | subject |
 //! | --- | --- |
+//! | `handles` | all that this actor and the checkpointer may reach |
 //! | `queue` | running, scheduled and past snapshots, and which is due |
 //! | `cut`, `writing`, `output` | the moment that a snapshot shows, its steps, and where its bytes go |
 //! | `rewrite`, `rewrite_delay`, `replay_cost` | a new base for the append-only file, and whether it is worth its cost |
@@ -16,6 +17,7 @@
 pub(crate) mod cut;
 pub(super) mod deletion;
 mod flush;
+mod handles;
 pub(crate) mod output;
 mod queue;
 pub(super) mod replay_cost;
@@ -27,6 +29,7 @@ mod transfer;
 pub(crate) mod writing;
 
 pub(crate) use flush::flush_file_name;
+pub(crate) use handles::SnapshotHandles;
 pub use output::SnapshotTarget;
 pub use queue::{ActiveSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, SnapshotQueue};
 pub(crate) use rewrite::discard_leftovers;
@@ -35,7 +38,7 @@ pub use transfer::{SyncTransfer, discard_sync_files, keyless_snapshot, sync_file
 
 use super::kept::KeptLog;
 use super::last_snapshot::LastSnapshots;
-use super::{AofLocation, Store};
+use super::{DataFolder, Store};
 use crate::news::{News, Topic};
 use crate::services;
 use crate::shard::{AllShards, ShardMailbox};
@@ -48,6 +51,7 @@ use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, MutexGuard};
 use simurgh_kernel::time;
 use simurgh_log::CONGESTED_BYTES;
+use simurgh_protocol::config::Config;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -65,7 +69,7 @@ enum SnapshotMessage {
 }
 
 struct Snapshotter {
-    store: Arc<Store>,
+    handles: Arc<SnapshotHandles>,
     timer: ChildTask,
     /// Since when the append-only file is large enough for a rewrite.
     grown_ns: Option<u64>,
@@ -73,12 +77,13 @@ struct Snapshotter {
 }
 
 /// Starts the actor on `thread`.
-pub fn start(store: &Arc<Store>, thread: &Core) {
+pub fn start(store: &Store, thread: &Core) {
+    let handles = Arc::new(SnapshotHandles::of(store));
     let snapshotter =
-        Snapshotter { store: store.clone(), timer: ChildTask::default(), grown_ns: None, deletion: Default::default() };
+        Snapshotter { handles, timer: ChildTask::default(), grown_ns: None, deletion: Default::default() };
     store.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
     thread.spawn(store.supervisor.actor(services::SNAPSHOTTER, &store.snapshots.mailbox, async { snapshotter }));
-    thread.spawn(store.supervisor.restarting(services::LOG_PRUNER, store.clone(), KeptLog::prune));
+    thread.spawn(store.supervisor.restarting(services::LOG_PRUNER, DataFolder::of(store), KeptLog::prune));
 }
 
 impl Actor for Snapshotter {
@@ -88,41 +93,41 @@ impl Actor for Snapshotter {
         if let SnapshotMessage::Write(begun) = message {
             self.grown_ns.take_if(|_| begun.active.job == SnapshotJob::Rewrite);
             // The outcome is logged and reported there.
-            _ = writing::perform(&self.store, *begun, None).await;
+            _ = writing::perform(&self.handles, *begun, None).await;
         }
-        self.deletion.look(&self.store).await;
+        self.deletion.look(&self.handles).await;
         let delays_rewrite = self.delays_rewrite().await;
-        let store = &self.store;
-        if due(store, delays_rewrite).is_some() {
-            let mut all = store.shards.suspend().await;
-            due(store, delays_rewrite).and_then(|job| store.begin_snapshot(&mut all, job));
+        let handles = &self.handles;
+        if due(handles, delays_rewrite).is_some() {
+            let mut all = handles.shards.suspend().await;
+            due(handles, delays_rewrite).and_then(|job| handles.begin_snapshot(&mut all, job));
         }
-        let store = store.clone();
+        let handles = handles.clone();
         self.timer = ChildTask::spawn(async move {
-            store.idleness().pause(TICK).await;
-            store.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
+            handles.idleness.pause(TICK).await;
+            handles.folder.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
         });
     }
 }
 
 impl Snapshotter {
     async fn delays_rewrite(&mut self) -> bool {
-        let store = &self.store;
-        let live = store.configuration.current();
-        let bytes = store.files.bytes();
-        if store.engine.is_some()
+        let handles = &self.handles;
+        let live = handles.folder.configuration.current();
+        let bytes = handles.folder.files.bytes();
+        if handles.engine.is_some()
             || !live.config.append_only
-            || !has_grown(&live.config, bytes, store.files.bytes_at_base())
+            || !has_grown(&live.config, bytes, handles.folder.files.bytes_at_base())
         {
             self.grown_ns = None;
             return true;
         }
-        let free_bytes = store.disk.free_bytes(&AofLocation::of(store).folder).await.unwrap_or(0);
+        let free_bytes = handles.folder.disk.free_bytes(&handles.folder.location().folder).await.unwrap_or(0);
         let now_ns = time::monotonic_ns();
         let log = GrownLog {
             bytes,
-            changes: store.stats.changes.get().saturating_sub(store.snapshots.status().changes_rewritten),
-            data_bytes: store.memory.allocated_bytes().unwrap_or(0) as u64,
+            changes: handles.changes().saturating_sub(handles.folder.snapshots.status().changes_rewritten),
+            data_bytes: handles.memory.allocated_bytes().unwrap_or(0) as u64,
             free_bytes,
             delayed_ms: (now_ns - *self.grown_ns.get_or_insert(now_ns)) / 1_000_000,
         };
@@ -130,24 +135,25 @@ impl Snapshotter {
     }
 }
 
-fn due(store: &Store, delays_rewrite: bool) -> Option<SnapshotJob> {
-    let is_stopping = store.shutdown.is_asked() || store.shutdown.drain.running().is_some();
-    if is_stopping || store.loading.is_loading() || store.has_data_only_in_files() {
+fn due(handles: &SnapshotHandles, delays_rewrite: bool) -> Option<SnapshotJob> {
+    let is_stopping = handles.is_stopping() || handles.is_draining();
+    if is_stopping || handles.is_loading() || handles.has_data_only_in_files() {
         return None;
     }
     let now = Circumstances {
-        config: &store.configuration.current().config,
+        config: &handles.folder.configuration.current().config,
         now_ms: time::wall_ms(),
-        changes: store.stats.changes.get(),
-        stage: store.log.status().stage,
-        log_bytes: (store.files.bytes(), store.files.bytes_at_base()),
-        has_engine: store.engine.is_some(),
-        is_in_group: store.log.status().is_in_group,
-        may_be_cut: store.log.status().may_be_cut,
+        changes: handles.changes(),
+        stage: handles.folder.log.status().stage,
+        log_bytes: (handles.folder.files.bytes(), handles.folder.files.bytes_at_base()),
+        has_engine: handles.engine.is_some(),
+        is_in_group: handles.folder.log.status().is_in_group,
+        may_be_cut: handles.folder.log.status().may_be_cut,
         delays_rewrite,
-        is_slow_to_replay: replay_cost::ReplayCost::of(store).is_high_while_serving(),
+        is_slow_to_replay: replay_cost::ReplayCost::of(&handles.folder, handles.shards.layout())
+            .is_high_while_serving(),
     };
-    store.snapshots.status().due(&now)
+    handles.folder.snapshots.status().due(&now)
 }
 
 /// The handle of the snapshotter.
@@ -234,6 +240,12 @@ impl Snapshots {
         self.save_failed.load(Ordering::Acquire)
     }
 
+    /// Whether writes are refused because the last snapshot has failed. With a storage engine that does not count.
+    #[inline]
+    pub(super) fn stops_writes(&self, config: &Config) -> bool {
+        config.stop_writes_on_save_error && !config.save_points.is_empty() && self.save_failed()
+    }
+
     /// Whether too much that was handed over to the running snapshot waits to be written. Every read from a socket asks.
     #[inline]
     pub fn is_congested(&self) -> bool {
@@ -276,15 +288,22 @@ impl Drop for Quiet<'_> {
     }
 }
 
-impl Store {
+impl SnapshotHandles {
     /// Makes the cut of a save or a rewrite, and sends it to its actor. Returns `None` if another one is running.
     pub fn begin_snapshot(&self, all: &mut AllShards<'_>, job: SnapshotJob) -> Option<SnapshotEnd> {
         if let Some(engine) = self.engine.as_ref().filter(|_| job == SnapshotJob::Rewrite && !self.is_unloaded()) {
             return engine.begin_checkpoint(self, all);
         }
         let (begun, ended) = PendingSnapshot::cut(self, all, job, None)?;
-        self.snapshots.mailbox.send(SnapshotMessage::Write(Box::new(begun)));
+        self.folder.snapshots.mailbox.send(SnapshotMessage::Write(Box::new(begun)));
         Some(ended)
+    }
+}
+
+impl Store {
+    /// Begins a save or a rewrite. Returns `None` if another one is running.
+    pub fn begin_snapshot(&self, all: &mut AllShards<'_>, job: SnapshotJob) -> Option<SnapshotEnd> {
+        SnapshotHandles::of(self).begin_snapshot(all, job)
     }
 
     /// The same for a replica, a migration or an upgrade.
@@ -293,7 +312,8 @@ impl Store {
         all: &mut AllShards<'_>,
         transfer: SyncTransfer,
     ) -> Option<(Arc<SnapshotPlan>, SnapshotEnd)> {
-        let (begun, ended) = PendingSnapshot::cut(self, all, SnapshotJob::FullSync, Some(transfer))?;
+        let (begun, ended) =
+            PendingSnapshot::cut(&SnapshotHandles::of(self), all, SnapshotJob::FullSync, Some(transfer))?;
         let plan = begun.active.plan.clone();
         self.snapshots.mailbox.send(SnapshotMessage::Write(Box::new(begun)));
         Some((plan, ended))

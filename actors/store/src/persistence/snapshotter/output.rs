@@ -2,8 +2,8 @@
 
 use super::cut::PendingSnapshot;
 use super::queue::SnapshotLength;
-use super::{SnapshotError, SnapshotJob};
-use crate::persistence::Store;
+use super::{SnapshotError, SnapshotHandles, SnapshotJob};
+use crate::memory::gauge::Gauge;
 use crate::shard::snapshot::PIECE;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::sync::mpsc;
@@ -73,15 +73,15 @@ pub(super) struct SnapshotOutput<'a> {
 impl<'a> SnapshotOutput<'a> {
     /// Opens the target and writes what precedes the keys.
     pub async fn create(
-        store: &Store,
+        handles: &SnapshotHandles,
         target: &'a SnapshotTarget,
         begun: &'a PendingSnapshot,
     ) -> Result<Self, SnapshotError> {
-        let live = store.configuration.current();
+        let live = handles.folder.configuration.current();
         let mut target = match target {
             SnapshotTarget::File(path) => {
-                let file = store.disk.create(path).await.map_err(|error| failed(path, error))?;
-                let uncaching = (begun.active.job != SnapshotJob::FullSync).then(|| store.disk.clone());
+                let file = handles.folder.disk.create(path).await.map_err(|error| failed(path, error))?;
+                let uncaching = (begun.active.job != SnapshotJob::FullSync).then(|| handles.folder.disk.clone());
                 OpenTarget::File { path, file, uncaching }
             }
             SnapshotTarget::Links(links) => OpenTarget::Links(links),
@@ -91,7 +91,7 @@ impl<'a> SnapshotOutput<'a> {
             SnapshotJob::Rewrite => live.config.aof_rewrite_incremental_sync,
         };
         let (mut header, mut whole) = (Vec::new(), FileChecksum::default());
-        let frame = write_header(store, begun, &mut header);
+        let frame = write_header(handles, begun, &mut header);
         target.append(header, Sync::No, &mut whole).await?;
         let length = &begun.active.length;
         Ok(Self { target, frame, piece: SnapshotPiece::default(), whole, unsynced: 0, syncs_on_the_way, length })
@@ -126,27 +126,21 @@ impl<'a> SnapshotOutput<'a> {
 }
 
 /// The auxiliary fields of a snapshot that is written now.
-pub(crate) fn describe<'a>(store: &Store, version: &'a str) -> RdbOrigin<'a> {
+pub(crate) fn describe<'a>(memory: &Gauge, version: &'a str) -> RdbOrigin<'a> {
     let created_s = u64::try_from(time::wall_ms() / 1000).unwrap_or(0);
-    RdbOrigin {
-        version,
-        created_s,
-        used_memory_bytes: store.memory.used() as u64,
-        is_aof_base: false,
-        replicated: None,
-    }
+    RdbOrigin { version, created_s, used_memory_bytes: memory.used() as u64, is_aof_base: false, replicated: None }
 }
 
 /// A whole snapshot without keys, for the root of a storage engine.
-pub(crate) fn keyless_header(store: &Store, begun: &PendingSnapshot) -> Vec<u8> {
+pub(crate) fn keyless_header(handles: &SnapshotHandles, begun: &PendingSnapshot) -> Vec<u8> {
     let mut bytes = Vec::new();
-    write_header(store, begun, &mut bytes).end(&mut bytes, true);
+    write_header(handles, begun, &mut bytes).end(&mut bytes, true);
     bytes
 }
 
-fn write_header(store: &Store, begun: &PendingSnapshot, out: &mut Vec<u8>) -> SnapshotFile {
-    let (live, plan) = (store.configuration.current(), &begun.active.plan);
-    let mut origin = describe(store, &live.config.names.advertised_version);
+fn write_header(handles: &SnapshotHandles, begun: &PendingSnapshot, out: &mut Vec<u8>) -> SnapshotFile {
+    let (live, plan) = (handles.folder.configuration.current(), &begun.active.plan);
+    let mut origin = describe(&handles.memory, &live.config.names.advertised_version);
     origin.is_aof_base = begun.active.job == SnapshotJob::Rewrite;
     let head = &begun.stream;
     let database = head.database;

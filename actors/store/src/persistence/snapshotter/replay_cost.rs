@@ -1,7 +1,8 @@
 //! Whether a rewrite pays because the log is slow to replay. A megabyte of VADD takes seconds, so the log's size does not tell.
 
-use crate::persistence::Store;
+use crate::persistence::DataFolder;
 use simurgh_log::AofStage;
+use simurgh_storage::Layout;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -20,14 +21,14 @@ pub(in crate::persistence) struct ReplayCost {
 
 impl ReplayCost {
     /// Zero unless the node rewrites its log by itself. A storage engine has checkpoints instead.
-    pub fn of(store: &Store) -> Self {
-        let is_automatic = store.configuration.current().config.auto_rewrite_percentage > 0;
-        if !is_automatic || store.engine.is_some() || store.log.status().stage != AofStage::On {
+    pub fn of(folder: &DataFolder, layout: &Layout) -> Self {
+        let is_automatic = folder.configuration.current().config.auto_rewrite_percentage > 0;
+        if !is_automatic || folder.has_engine || folder.log.status().stage != AofStage::On {
             return Self::default();
         }
         Self {
-            replay: Duration::from_nanos(store.layout.replay_steps.load(Relaxed).saturating_mul(STEP_NS)),
-            rewrite: Duration::from_nanos(store.files.bytes().saturating_mul(REWRITE_NS_PER_BYTE)),
+            replay: Duration::from_nanos(layout.replay_steps.load(Relaxed).saturating_mul(STEP_NS)),
+            rewrite: Duration::from_nanos(folder.files.bytes().saturating_mul(REWRITE_NS_PER_BYTE)),
         }
     }
 

@@ -13,14 +13,15 @@
 
 use super::cut::PendingSnapshot;
 use super::output::failed;
-use super::{SnapshotError, SnapshotOutcome, SnapshotTarget};
+use super::{SnapshotError, SnapshotHandles, SnapshotOutcome, SnapshotTarget};
+use crate::control::shutdown::fail_node;
 use crate::news::Topic;
 use crate::persistence::engine::Checkpoint;
 use crate::persistence::manifest_file::{
     ManifestInstalled, announce_manifest, current_manifest, install_manifest, manifest_unsynced,
 };
 use crate::persistence::recovery::RecoveryError;
-use crate::persistence::{AofLocation, Store, given_up, last_snapshot};
+use crate::persistence::{AofLocation, DataFolder, given_up, last_snapshot};
 use simurgh_cluster::group::stall_ms;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
@@ -28,7 +29,6 @@ use simurgh_log::{AofEvent, AofStage, LogEvent, NextIncrement, Promise, StreamEv
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::snapshot::SnapshotFormat;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -38,29 +38,29 @@ const CANCEL_POLL: Duration = Duration::from_millis(100);
 /// Writes the base and installs it. A failure goes to the append-only file's state machine at once, so that the log writer closes
 /// the temporary increment. The caller reports a success, together with the end of the job.
 pub(in crate::persistence) async fn rewrite(
-    store: &Arc<Store>,
+    handles: &SnapshotHandles,
     begun: &mut PendingSnapshot,
     checkpoint: Option<&mut Checkpoint<'_>>,
 ) -> SnapshotOutcome {
-    let (place, mut created) = (AofLocation::of(store), Vec::new());
-    let outcome = rebase(store, &place, begun, checkpoint, &mut created).await;
+    let (place, mut created) = (handles.folder.location(), Vec::new());
+    let outcome = rebase(handles, &place, begun, checkpoint, &mut created).await;
     let Err(error) = &outcome else {
-        forget_history(store, &place).await;
-        if store.log.status().stage != AofStage::On {
-            given_up::discard_spent(store, &place).await;
+        forget_history(&handles.folder, &place).await;
+        if handles.folder.log.status().stage != AofStage::On {
+            given_up::discard_spent(&handles.folder, &place).await;
         }
-        if store.log.status().stage == AofStage::Starting {
-            last_snapshot::supersede(store, last_snapshot::id_in_manifest(store)).await;
+        if handles.folder.log.status().stage == AofStage::Starting {
+            last_snapshot::supersede(&handles.folder, last_snapshot::id_in_manifest(&handles.folder)).await;
         }
         return outcome;
     };
     sometimes!(RewriteCancelled if matches!(error, SnapshotError::Cancelled));
-    store.log.tell(LogEvent::File(match error {
+    handles.folder.log.tell(LogEvent::File(match error {
         SnapshotError::Cancelled => AofEvent::RewriteCancelled,
         SnapshotError::Disk { .. } | SnapshotError::Switch(_) => AofEvent::RewriteFailed,
     }));
     for path in created {
-        let _ = store.disk.unlink(&path).await;
+        let _ = handles.folder.disk.unlink(&path).await;
     }
     outcome
 }
@@ -78,49 +78,52 @@ async fn switched(begun: &mut PendingSnapshot) -> Result<Option<NextIncrement>, 
 /// A base that holds uncommitted writes would cost a deposed primary a full sync. So the rewrite waits for their commit, for as long
 /// as a primary that is cut off needs to step down, and is given up if it does. Asynchronous writes never wait for a member, so the
 /// wait ends once they need the checkpoint.
-async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome {
-    let live = store.configuration.current();
-    if store.log.status().stage.lacks_base() {
+async fn await_commit(handles: &SnapshotHandles, begun: &PendingSnapshot) -> SnapshotOutcome {
+    let live = handles.folder.configuration.current();
+    if handles.folder.log.status().stage.lacks_base() {
         return Ok(());
     }
-    store.log.want(0, Wish::SyncedByAll(begun.stream.file_position));
-    let holds_up_writes =
-        || !live.config.waits_for_quorum && store.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config));
-    let is_committed = || store.log.kept(Promise::Quorum) >= begun.stream.file_position;
-    let is_given_up = || begun.active.plan.is_cancelled() || store.log.status().may_be_cut;
+    handles.folder.log.want(0, Wish::SyncedByAll(begun.stream.file_position));
+    let holds_up_writes = || {
+        !live.config.waits_for_quorum && handles.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config))
+    };
+    let is_committed = || handles.folder.log.kept(Promise::Quorum) >= begun.stream.file_position;
+    let is_given_up = || begun.active.plan.is_cancelled() || handles.folder.log.status().may_be_cut;
     let patience = Duration::from_millis(2 * stall_ms(live.config.group_timeout_ms));
-    let _ =
-        time::timeout(patience, store.news.until(Topic::Log, || is_committed() || is_given_up() || holds_up_writes()))
-            .await;
+    let _ = time::timeout(
+        patience,
+        handles.news.until(Topic::Log, || is_committed() || is_given_up() || holds_up_writes()),
+    )
+    .await;
     if !is_committed() && is_given_up() { Err(SnapshotError::Cancelled) } else { Ok(()) }
 }
 
 /// A base of commands does not hold the stream's offset, so the new increment must before the old files go.
-async fn store_offset(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome {
-    let (log, plan) = (&store.log, &begun.active.plan);
+async fn store_offset(handles: &SnapshotHandles, begun: &PendingSnapshot) -> SnapshotOutcome {
+    let (log, plan) = (&handles.folder.log, &begun.active.plan);
     log.tell_stream(StreamEvent::MarkNeeded);
     let position = log.stream().position_after_mark;
     log.want(0, Wish::MarkSynced(position));
     // On a full disk the rewrite may be what makes room.
     let is_over = || log.kept(Promise::Synced) >= position || log.status().refuses || plan.is_cancelled();
-    while time::timeout(CANCEL_POLL, store.news.until(Topic::Log, is_over)).await.is_err() {}
+    while time::timeout(CANCEL_POLL, handles.news.until(Topic::Log, is_over)).await.is_err() {}
     if plan.is_cancelled() { Err(SnapshotError::Cancelled) } else { Ok(()) }
 }
 
 /// The steps from the switch to the new manifest. `created` collects the paths to delete after a failure.
 async fn rebase(
-    store: &Arc<Store>,
+    handles: &SnapshotHandles,
     place: &AofLocation,
     begun: &mut PendingSnapshot,
     mut checkpoint: Option<&mut Checkpoint<'_>>,
     created: &mut Vec<String>,
 ) -> SnapshotOutcome {
-    let is_by_primary = store.log.progress().led.is_some();
+    let is_by_primary = handles.folder.log.progress().led.is_some();
     let switched = switched(begun).await?;
     let first_increment = switched.as_ref().filter(|it| !it.is_named).map(|it| it.increment.name.clone());
     let temporary = |name: &str| place.path(&temporary_name(name));
     created.extend(first_increment.as_deref().map(temporary));
-    let mut manifest = current_manifest(store, place).await.map_err(|error| failed(&place.folder, error))?;
+    let mut manifest = current_manifest(&handles.folder, place).await.map_err(|error| failed(&place.folder, error))?;
     let format = match begun.active.plan.format {
         _ if checkpoint.is_some() => BaseFormat::Engine,
         SnapshotFormat::Rdb => BaseFormat::Rdb,
@@ -130,43 +133,47 @@ async fn rebase(
     created.push(temporary(&base.name));
     let whole = match &mut checkpoint {
         Some(checkpoint) => checkpoint.write_marker(&temporary(&base.name), begun).await?,
-        None => super::writing::write(store, &SnapshotTarget::File(temporary(&base.name)), begun, None).await?,
+        None => super::writing::write(handles, &SnapshotTarget::File(temporary(&base.name)), begun, None).await?,
     };
     base.whole = Some(whole);
     if format == BaseFormat::Aof && switched.is_some() {
-        store_offset(store, begun).await?;
+        store_offset(handles, begun).await?;
     }
     if is_by_primary {
-        await_commit(store, begun).await?;
+        await_commit(handles, begun).await?;
     }
     if let Some(first) = switched.as_ref().filter(|it| !it.is_named) {
-        last_snapshot::forget(store).await.map_err(|error| failed(&place.folder, error))?;
-        store.files.kept.note_gap(store, &manifest, first.increment.sequence).await;
+        last_snapshot::forget(&handles.folder).await.map_err(|error| failed(&place.folder, error))?;
+        handles.folder.files.kept.note_gap(&handles.folder, &manifest, first.increment.sequence).await;
     }
-    announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
-    give_name(store.disk.as_ref(), place, &base.name, created).await?;
+    announce_manifest(handles.folder.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
+    give_name(handles.folder.disk.as_ref(), place, &base.name, created).await?;
     // With `appendonly no` later changes are not stored, so the manifest names no stream.
-    manifest.lineage = begun.position.map(|_| store.log.head().lineage);
+    manifest.lineage = begun.position.map(|_| handles.folder.log.head().lineage);
     if let Some(old) = manifest.base() {
-        store.disk.inherit_mode(&place.path(&base.name), &place.path(&old.name));
+        handles.folder.disk.inherit_mode(&place.path(&base.name), &place.path(&old.name));
     }
     replace(&mut manifest, base, switched.as_ref())
         .ok_or_else(|| failed(&place.prefix, "a manifest cannot hold this name; change appendfilename"))?;
     if let Some(checkpoint) = checkpoint {
-        planted!(IncrementsDroppedEarly, install_manifest(store.disk.as_ref(), place, &manifest).await);
+        planted!(IncrementsDroppedEarly, install_manifest(handles.folder.disk.as_ref(), place, &manifest).await);
         checkpoint.store_batch(&manifest, begun).await?;
     }
     // The first increment keeps its temporary name until its base is stored. After a crash, `rebuild-manifest` would otherwise
     // replay it on an older checkpoint.
     if let Some(name) = &first_increment {
-        give_name(store.disk.as_ref(), place, name, created).await?;
+        give_name(handles.folder.disk.as_ref(), place, name, created).await?;
     }
-    match install_manifest(store.disk.as_ref(), place, &manifest).await {
+    match install_manifest(handles.folder.disk.as_ref(), place, &manifest).await {
         ManifestInstalled::Yes => {}
         ManifestInstalled::No(error) => return Err(failed(&place.folder, error)),
-        ManifestInstalled::Unknown(error) => store.fail(&manifest_unsynced(&error)).await,
+        ManifestInstalled::Unknown(error) => fail_node(&manifest_unsynced(&error)),
     }
-    store.files.adopt(manifest, whole.bytes, whole.bytes + store.files.aof_size.load(Ordering::Relaxed));
+    handles.folder.files.adopt(
+        manifest,
+        whole.bytes,
+        whole.bytes + handles.folder.files.aof_size.load(Ordering::Relaxed),
+    );
     Ok(())
 }
 
@@ -194,17 +201,17 @@ fn replace(manifest: &mut Manifest, base: ManifestFile, switched: Option<&NextIn
 }
 
 /// Deletes the replaced files, then removes them from the manifest. The next start retries after a failure.
-async fn forget_history(store: &Store, place: &AofLocation) {
-    let Some(mut manifest) = store.files.manifest().clone() else { return };
+async fn forget_history(folder: &DataFolder, place: &AofLocation) {
+    let Some(mut manifest) = folder.files.manifest().clone() else { return };
     let history = manifest.take_history();
     if history.is_empty() {
         return;
     }
     for file in &history {
-        if store.files.kept.keep(store, place, &file.name).await {
+        if folder.files.kept.keep(folder, place, &file.name).await {
             continue;
         }
-        if let Err(error) = store.disk.unlink(&place.path(&file.name)).await
+        if let Err(error) = folder.disk.unlink(&place.path(&file.name)).await
             && error.kind() != std::io::ErrorKind::NotFound
         {
             tracing::warn!(
@@ -214,28 +221,28 @@ async fn forget_history(store: &Store, place: &AofLocation) {
             return;
         }
     }
-    let installed = install_manifest(store.disk.as_ref(), place, &manifest).await;
+    let installed = install_manifest(folder.disk.as_ref(), place, &manifest).await;
     if let ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) = &installed {
         tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them");
     }
     // Either manifest describes the same data, because history files are not loaded.
     if matches!(installed, ManifestInstalled::Yes | ManifestInstalled::Unknown(_)) {
-        *store.files.manifest.lock() = Some(manifest);
+        *folder.files.manifest.lock() = Some(manifest);
     }
 }
 
 /// Deletes replaced and temporary files of an interrupted rewrite. Recovery has already set aside any with data of their own.
-pub(crate) async fn discard_leftovers(store: &Store) -> Result<(), RecoveryError> {
-    let place = AofLocation::of(store);
-    forget_history(store, &place).await;
+pub(crate) async fn discard_leftovers(folder: &DataFolder) -> Result<(), RecoveryError> {
+    let place = folder.location();
+    forget_history(folder, &place).await;
     let temporary = temporary_name(&format!("{}.", place.prefix));
     let failed = |error| RecoveryError::Disk { path: place.folder.clone(), error };
-    for name in store.disk.list(&place.folder).await.map_err(failed)? {
+    for name in folder.disk.list(&place.folder).await.map_err(failed)? {
         if name.starts_with(&temporary)
             && [".manifest", ".base.rdb", ".base.aof", ".base.engine"].iter().any(|end| name.ends_with(end))
         {
             tracing::info!(file = %name, "deleting a temporary file of an unfinished rewrite");
-            store.disk.unlink(&place.path(&name)).await.map_err(failed)?;
+            folder.disk.unlink(&place.path(&name)).await.map_err(failed)?;
         }
     }
     Ok(())

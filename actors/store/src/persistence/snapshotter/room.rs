@@ -1,8 +1,9 @@
 //! A rewrite for a disk that runs short. By growth alone, the log of a small data set would fill a small disk and stay there.
 
 use super::{ActiveSnapshot, SnapshotJob, SnapshotMessage, Snapshots};
-use crate::persistence::{AofLocation, Store};
-use crate::shard::ShardMessage;
+use crate::memory::gauge::Gauge;
+use crate::persistence::{DataFolder, Store};
+use crate::shard::{ShardMailbox, ShardMessage};
 use simurgh_log::{AofStage, RoomAdvice, STEP_BYTES_MAX, STEP_BYTES_MIN};
 use simurgh_storage::aof::manifest::temporary_name;
 use std::sync::Arc;
@@ -19,9 +20,36 @@ const RESERVE_BYTES_MAX: u64 = 16 << 20;
 /// The room is measured again after this share of it has been written.
 const STEPS: u64 = 16;
 
+/// Measures the room for the log writer. Of the shards it asks only their size.
+pub(crate) struct RoomMeter {
+    folder: DataFolder,
+    shards: Arc<ShardMailbox>,
+    memory: Arc<Gauge>,
+}
+
+impl RoomMeter {
+    pub fn of(store: &Store) -> Self {
+        Self { folder: DataFolder::of(store), shards: store.shards.clone(), memory: store.memory.clone() }
+    }
+
+    /// What the log writer should do before it writes `group_bytes`. `None` if the room is not known, or does not matter.
+    pub async fn advise(&self, group_bytes: u64) -> Option<RoomAdvice> {
+        DiskRoom::measure(self, group_bytes).await.map(|room| room.advice())
+    }
+
+    /// The memory of the keys. A busy shard's figure may be old, so the last base stands in for it.
+    fn data_bytes(&self) -> u64 {
+        let shards = self.shards.layout().shards;
+        let is_asked = |index: &usize| self.shards.try_ask(*index, &mut ShardMessage::PublishSize).is_some();
+        let is_fresh = (0..shards).filter(is_asked).count() == shards;
+        let bytes = self.memory.shard_bytes() as u64;
+        if is_fresh { bytes } else { bytes.max(base_bytes(&self.folder)) }
+    }
+}
+
 /// The append-only file and the free space beside it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DiskRoom {
+struct DiskRoom {
     pub free_bytes: u64,
     /// The base, and the records since. Those include the queued ones.
     base_bytes: u64,
@@ -45,17 +73,17 @@ struct Lent {
 }
 
 impl Lent {
-    async fn measure(store: &Store) -> Self {
-        if let Some(rewrite) = running_rewrite(store) {
-            return Self::to_rewrite(store, &rewrite);
+    async fn measure(folder: &DataFolder) -> Self {
+        if let Some(rewrite) = running_rewrite(folder) {
+            return Self::to_rewrite(folder, &rewrite);
         }
-        let bytes = RunningSave::measure(store).await.map_or(0, |save| save.last_bytes.min(save.written_bytes));
+        let bytes = RunningSave::measure(folder).await.map_or(0, |save| save.last_bytes.min(save.written_bytes));
         Self { least_bytes: bytes, most_bytes: bytes }
     }
 
-    fn to_rewrite(store: &Store, rewrite: &ActiveSnapshot) -> Self {
+    fn to_rewrite(folder: &DataFolder, rewrite: &ActiveSnapshot) -> Self {
         // The job outlasts its temporary file, which is deleted after a failure and becomes the base otherwise.
-        let has_former_increments = store.files.aof_earlier_size.load(Relaxed) > base_bytes(store);
+        let has_former_increments = folder.files.aof_earlier_size.load(Relaxed) > base_bytes(folder);
         if !has_former_increments {
             return Self::default();
         }
@@ -76,13 +104,13 @@ struct RunningSave {
 }
 
 impl RunningSave {
-    async fn measure(store: &Store) -> Option<Self> {
-        if !store.snapshots.status().is_active(SnapshotJob::Save) {
+    async fn measure(folder: &DataFolder) -> Option<Self> {
+        if !folder.snapshots.status().is_active(SnapshotJob::Save) {
             return None;
         }
-        let name = store.configuration.current().config.names.db_file_name.clone();
-        let written_bytes = store.disk.length(&temporary_name(&name)).await.unwrap_or(0);
-        let last_bytes = store.disk.length(&name).await.unwrap_or(0);
+        let name = folder.configuration.current().config.names.db_file_name.clone();
+        let written_bytes = folder.disk.length(&temporary_name(&name)).await.unwrap_or(0);
+        let last_bytes = folder.disk.length(&name).await.unwrap_or(0);
         Some(Self { written_bytes, last_bytes })
     }
 }
@@ -90,24 +118,25 @@ impl RunningSave {
 impl DiskRoom {
     /// The writer has taken `group_bytes` from the queue, and the file lacks them. `None` if the disk cannot tell, or no rewrite may
     /// begin by itself.
-    pub async fn measure(store: &Store, group_bytes: u64) -> Option<Self> {
-        if store.configuration.current().config.auto_rewrite_percentage == 0 {
+    async fn measure(meter: &RoomMeter, group_bytes: u64) -> Option<Self> {
+        let folder = &meter.folder;
+        if folder.configuration.current().config.auto_rewrite_percentage == 0 {
             return None;
         }
-        let lent_before = Lent::measure(store).await;
-        let free_bytes = store.disk.free_bytes(&AofLocation::of(store).folder).await.ok()?;
-        let lent = lent_before.until(Lent::measure(store).await);
-        let is_rewriting = running_rewrite(store).is_some();
-        let base_bytes = base_bytes(store);
-        let queued_bytes = group_bytes + store.log.stream().queued_bytes as u64;
-        let may_rewrite = store.log.status().stage == AofStage::On && !store.log.status().may_be_cut;
-        let grown_bytes = if may_rewrite { store.files.bytes().saturating_sub(base_bytes) + queued_bytes } else { 0 };
+        let lent_before = Lent::measure(folder).await;
+        let free_bytes = folder.disk.free_bytes(&folder.location().folder).await.ok()?;
+        let lent = lent_before.until(Lent::measure(folder).await);
+        let is_rewriting = running_rewrite(folder).is_some();
+        let base_bytes = base_bytes(folder);
+        let queued_bytes = group_bytes + folder.log.stream().queued_bytes as u64;
+        let may_rewrite = folder.log.status().stage == AofStage::On && !folder.log.status().may_be_cut;
+        let grown_bytes = if may_rewrite { folder.files.bytes().saturating_sub(base_bytes) + queued_bytes } else { 0 };
         let needed_bytes = base_bytes + grown_bytes;
         let mut room =
             Self { free_bytes, base_bytes, grown_bytes, queued_bytes, needed_bytes, lent, owed_bytes: 0, is_rewriting };
         if room.is_short() || room.is_small() {
-            room.needed_bytes = room.needed_bytes.min(data_bytes(store));
-            let first_save = RunningSave::measure(store).await.filter(|save| save.last_bytes == 0);
+            room.needed_bytes = room.needed_bytes.min(meter.data_bytes());
+            let first_save = RunningSave::measure(folder).await.filter(|save| save.last_bytes == 0);
             room.owed_bytes = first_save.map_or(0, |save| room.needed_bytes.saturating_sub(save.written_bytes));
         }
         Some(room)
@@ -186,22 +215,14 @@ impl DiskRoom {
 }
 
 /// A checkpoint does not count: its base is only a marker.
-fn running_rewrite(store: &Store) -> Option<Arc<ActiveSnapshot>> {
-    store.snapshots.status().running(SnapshotJob::Rewrite).filter(|rewrite| !rewrite.is_checkpoint).cloned()
+fn running_rewrite(folder: &DataFolder) -> Option<Arc<ActiveSnapshot>> {
+    folder.snapshots.status().running(SnapshotJob::Rewrite).filter(|rewrite| !rewrite.is_checkpoint).cloned()
 }
 
 /// The length of the base alone. `bytes_at_base` also has the records that came during its rewrite, or before the start.
-fn base_bytes(store: &Store) -> u64 {
-    let whole = store.files.manifest().as_ref().and_then(|manifest| manifest.base()?.whole);
-    whole.map_or_else(|| store.files.bytes_at_base(), |whole| whole.bytes)
-}
-
-/// The memory of the keys. A busy shard's figure may be old, so the last base stands in for it.
-fn data_bytes(store: &Store) -> u64 {
-    let is_asked = |index: &usize| store.shards.try_ask(*index, &mut ShardMessage::PublishSize).is_some();
-    let is_fresh = (0..store.layout.shards).filter(is_asked).count() == store.layout.shards;
-    let bytes = store.memory.shard_bytes() as u64;
-    if is_fresh { bytes } else { bytes.max(base_bytes(store)) }
+fn base_bytes(folder: &DataFolder) -> u64 {
+    let whole = folder.files.manifest().as_ref().and_then(|manifest| manifest.base()?.whole);
+    whole.map_or_else(|| folder.files.bytes_at_base(), |whole| whole.bytes)
 }
 
 impl Snapshots {

@@ -2,7 +2,7 @@
 
 use super::cut::PendingSnapshot;
 use super::output::{SnapshotTarget, describe};
-use super::{SnapshotError, SnapshotJob, SnapshotMessage, SnapshotOutcome};
+use super::{SnapshotError, SnapshotHandles, SnapshotJob, SnapshotMessage, SnapshotOutcome};
 use crate::indexes::encode_catalog;
 use crate::news::Topic;
 use crate::persistence::Store;
@@ -45,7 +45,7 @@ pub async fn discard_sync_files(disk: &dyn Disk) {
 /// A snapshot without keys.
 pub fn keyless_snapshot(store: &Store, has_functions: bool) -> Vec<u8> {
     let (live, mut bytes) = (store.configuration.current(), Vec::new());
-    let mut writer = RdbWriter::begin(&mut bytes, &describe(store, &live.config.names.advertised_version));
+    let mut writer = RdbWriter::begin(&mut bytes, &describe(&store.memory, &live.config.names.advertised_version));
     if has_functions {
         writer.catalog(&mut bytes, &encode_catalog(&store.indexes.index_set().catalog));
     }
@@ -57,11 +57,11 @@ pub fn keyless_snapshot(store: &Store, has_functions: bool) -> Vec<u8> {
 }
 
 /// The snapshotter's part.
-pub(super) async fn send(store: &Arc<Store>, begun: &mut PendingSnapshot) -> SnapshotOutcome {
+pub(super) async fn send(handles: &SnapshotHandles, begun: &mut PendingSnapshot) -> SnapshotOutcome {
     let target = begun.transfer.take().ok_or(SnapshotError::Cancelled)?.target;
-    let written = super::writing::write(store, &target, begun, None).await;
+    let written = super::writing::write(handles, &target, begun, None).await;
     if let (SnapshotTarget::File(path), Err(_)) = (&target, &written) {
-        let _ = store.disk.unlink(path).await;
+        let _ = handles.folder.disk.unlink(path).await;
     }
     if let (SnapshotTarget::Links(links), Ok(_)) = (&target, &written)
         && links.len() > 1

@@ -37,9 +37,9 @@ fn append_only_file(node: &Node, page: &mut Exposition) {
             .value(log.stream().end.saturating_sub(log.kept(Promise::Synced)));
         let kept = &node.store().files().kept;
         page.gauge("simurgh_aof_oldest_restorable_timestamp_seconds", "The second from which on the log is there.")
-            .value(kept.oldest_restorable_s(node.store()));
+            .value(kept.oldest_restorable_s(node.store().log()));
         page.gauge("simurgh_aof_retention_shortfall_seconds", "The part of repl-log-retention that was deleted early.")
-            .value(kept.shortfall_s(node.store()));
+            .value(kept.shortfall_s(node.configuration()));
     }
 }
 

@@ -23,6 +23,7 @@ use simurgh_store::news::Topic;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::recovery::resume;
 use simurgh_store::persistence::snapshotter::discard_sync_files;
+use simurgh_store::persistence::{DataFolder, last_snapshot};
 use simurgh_store::shard::{AllShards, ShardMessage};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -74,7 +75,7 @@ impl NodeImage {
         // A process that was killed may have left these.
         let _ = store.disk().unlink(&temporary_name(&config.names.db_file_name)).await;
         discard_sync_files(store.disk().as_ref()).await;
-        simurgh_store::persistence::last_snapshot::inherit(&store).await;
+        last_snapshot::inherit(&DataFolder::of(&store)).await;
         let running = starting.run((file, sealer), lock);
         // Without a base the node answers reads, and refuses writes until a later attempt succeeds.
         store.finish_base().await;

@@ -16,8 +16,8 @@ use crate::persistence::engine::{StorageEngine, old_snapshot};
 use crate::persistence::snapshotter::cut::{PendingSnapshot, SnapshotEnd};
 use crate::persistence::snapshotter::output::{failed, keyless_header};
 use crate::persistence::snapshotter::rewrite::rewrite;
-use crate::persistence::snapshotter::{ActiveSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome};
-use crate::persistence::{Store, write_new};
+use crate::persistence::snapshotter::{ActiveSnapshot, SnapshotError, SnapshotHandles, SnapshotJob, SnapshotOutcome};
+use crate::persistence::write_new;
 use crate::shard::{AllShards, ShardMessage};
 use simurgh_kernel::sync::MutexGuard;
 use simurgh_kernel::time;
@@ -39,7 +39,7 @@ pub(in crate::persistence) struct PendingCheckpoint {
 
 /// A checkpoint on its way through a rewrite.
 pub(in crate::persistence) struct Checkpoint<'a> {
-    store: &'a Store,
+    handles: &'a SnapshotHandles,
     engine: &'a StorageEngine,
     spaces: BTreeMap<usize, Arc<Space>>,
     token: u64,
@@ -53,17 +53,17 @@ impl StorageEngine {
     /// Makes the cut, and sends it to the checkpointer. Returns `None` if another checkpoint is running.
     pub(in crate::persistence) fn begin_checkpoint(
         &self,
-        store: &Store,
+        handles: &SnapshotHandles,
         all: &mut AllShards<'_>,
     ) -> Option<SnapshotEnd> {
-        if store.snapshots.status().checkpoint.is_some() {
+        if handles.folder.snapshots.status().checkpoint.is_some() {
             return None;
         }
         let former = self.root().map(|root| root.spaces.clone()).unwrap_or_default();
         let mut spaces = BTreeMap::new();
         all.send(ShardMessage::CutCheckpoint(&former, &mut spaces));
         // Only its flag for a cancellation is used.
-        let plan = Arc::new(SnapshotPlan::new(SnapshotFormat::Rdb, None, false, &store.layout.hasher));
+        let plan = Arc::new(SnapshotPlan::new(SnapshotFormat::Rdb, None, false, &handles.shards.layout().hasher));
         let keys_total = self.tier.backlog().keys;
         let active = ActiveSnapshot {
             job: SnapshotJob::Rewrite,
@@ -74,12 +74,12 @@ impl StorageEngine {
             length: Default::default(),
         };
         // Whoever finds no backlog must find the checkpoint.
-        let (begun, ended) = PendingSnapshot::register(store, all, active, None);
+        let (begun, ended) = PendingSnapshot::register(handles, all, active, None);
         let backlog = self.take_backlog();
         self.state.lock().is_wanted = false;
         self.state.lock().flushed_ns = None;
         self.checkpointer.send(CheckpointMessage::Store(Box::new(PendingCheckpoint { begun, spaces, backlog })));
-        store.news.announce(Topic::Engine);
+        handles.news.announce(Topic::Engine);
         Some(ended)
     }
 }
@@ -87,26 +87,26 @@ impl StorageEngine {
 impl<'a> Checkpoint<'a> {
     /// Collects the changed keys, and writes the marker to `path`. Returns its length and checksum.
     pub async fn write_marker(&mut self, path: &str, begun: &PendingSnapshot) -> Result<FileChecksum, SnapshotError> {
-        recount(self.store, self.engine).await;
-        self.store.shards.ask_all(ShardMessage::CollectChanges(&mut self.changes)).await;
+        recount(&self.handles.shards, self.engine).await;
+        self.handles.shards.ask_all(ShardMessage::CollectChanges(&mut self.changes)).await;
         if begun.active.plan.is_cancelled() {
             return Err(SnapshotError::Cancelled);
         }
         let marker = EngineMarker { engine: self.engine.kind.name().to_owned(), token: self.token }.format();
         let whole = FileChecksum::of(&marker);
-        write_new(self.store.disk.as_ref(), path, marker).await.map_err(|error| failed(path, error))?;
+        write_new(self.handles.folder.disk.as_ref(), path, marker).await.map_err(|error| failed(path, error))?;
         Ok(whole)
     }
 
     /// Stores the batch, with a root for the manifest that is about to be installed.
     pub async fn store_batch(&mut self, manifest: &Manifest, begun: &PendingSnapshot) -> SnapshotOutcome {
         let root = Arc::new(Root {
-            hash_seed: self.store.hash_seed(),
-            is_for_cluster: self.store.layout.hasher.is_for_cluster(),
+            hash_seed: self.handles.hash_seed,
+            is_for_cluster: self.handles.shards.layout().hasher.is_for_cluster(),
             token: self.token,
             spaces: self.spaces.iter().map(|(database, space)| (*database, space.id)).collect(),
             manifest: manifest.clone(),
-            header: keyless_header(self.store, begun),
+            header: keyless_header(self.handles, begun),
         });
         let (mut writer, changes) = (self.engine.writer.lock().await, std::mem::take(&mut self.changes));
         let stored = writer.store(self.engine, changes, Some(root.clone())).await;
@@ -121,21 +121,21 @@ impl<'a> Checkpoint<'a> {
             self.engine.figures.last_checkpoint_bytes.store(stored.bytes, Relaxed);
             writer.publish(self.engine, stored);
             self.engine.state.lock().root = Some(root);
-            self.engine.review_size(&self.store.configuration.current().config);
+            self.engine.review_size(&self.handles.folder.configuration.current().config);
         }
-        self.store.shards.ask_all(ShardMessage::EndCheckpoint { is_stored: is_installed }).await;
+        self.handles.shards.ask_all(ShardMessage::EndCheckpoint { is_stored: is_installed }).await;
     }
 }
 
 /// Performs a checkpoint whose cut is made, and reports the outcome.
 #[tracing::instrument(level = "debug", name = "checkpoint", skip_all)]
-pub(super) async fn perform(store: &Arc<Store>, engine: &StorageEngine, pending: PendingCheckpoint) {
+pub(super) async fn perform(handles: &SnapshotHandles, engine: &StorageEngine, pending: PendingCheckpoint) {
     let PendingCheckpoint { mut begun, spaces, backlog } = pending;
     let (began_ns, token) = (time::monotonic_ns(), engine.tier.new_id());
-    let mut checkpoint = Checkpoint { store, engine, spaces, token, changes: Vec::new(), stored: None };
-    let outcome = rewrite(store, &mut begun, Some(&mut checkpoint)).await;
+    let mut checkpoint = Checkpoint { handles, engine, spaces, token, changes: Vec::new(), stored: None };
+    let outcome = rewrite(handles, &mut begun, Some(&mut checkpoint)).await;
     if outcome.is_ok() && engine.root().is_none() {
-        old_snapshot::set_aside(store).await;
+        old_snapshot::set_aside(&handles.folder).await;
     }
     checkpoint.end(outcome.is_ok()).await;
     engine.settle_backlog(outcome.is_ok());
@@ -156,5 +156,5 @@ pub(super) async fn perform(store: &Arc<Store>, engine: &StorageEngine, pending:
             );
         }
     }
-    begun.end(store, outcome);
+    begun.end(handles, outcome);
 }
