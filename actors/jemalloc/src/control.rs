@@ -87,3 +87,9 @@ pub(crate) fn use_thread_cache(is_used: bool) {
     // SAFETY: this control has the type `bool`.
     let _ = unsafe { write(c"thread.tcache.enabled", is_used) };
 }
+
+/// Gives the free memory in the calling thread's cache back to its arenas.
+pub fn empty_thread_cache() {
+    // SAFETY: this control reads and writes nothing.
+    unsafe { ffi::mallctl(c"thread.tcache.flush".as_ptr(), null_mut(), null_mut(), null_mut(), 0) };
+}

@@ -1,6 +1,6 @@
 //! Makes jemalloc the allocator of the process, and gives the node its figures and controls.
 
-use simurgh_jemalloc::control::{self, purge, read_size, report, use_arena};
+use simurgh_jemalloc::control::{self, empty_thread_cache, purge, read_size, report, use_arena};
 use simurgh_jemalloc::{Jemalloc, prepare_move, set_moving};
 use simurgh_system::{Allocator, AllocatorFigures};
 
@@ -8,7 +8,8 @@ use simurgh_system::{Allocator, AllocatorFigures};
 static ALLOCATOR: Jemalloc = Jemalloc;
 
 /// The allocator as the node uses it.
-pub const HOOKS: Allocator = Allocator { page_bytes, figures, report, purge, prepare_move, set_moving, use_arena };
+pub const HOOKS: Allocator =
+    Allocator { page_bytes, figures, report, purge, prepare_move, set_moving, empty_thread_cache, use_arena };
 
 /// Lets an idle server give freed memory back. The thread does not start with the allocator, because it would not survive `daemonize`.
 pub fn start_background_thread() {

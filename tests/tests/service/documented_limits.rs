@@ -35,6 +35,7 @@ const TESTS: &[(&str, &str)] = &[
     ("the copy that a full sync", "a_half_loaded_copy_evicts_nothing_before_or_after_a_promotion"),
     ("values that wait to be freed", "transient_memory_cannot_raise_the_rest_until_too_much_waits_to_be_freed"),
     ("Lua states", "the_lua_states_of_many_threads_leave_a_small_cache_its_room"),
+    ("a thread that serves", "an_unused_thread_takes_about_half_a_mebibyte"),
     ("latency histograms", "latency_histograms_are_shared_by_threads_and_are_not_used_memory"),
     ("not set, or 0", "writes_are_refused_before_the_limit_and_nothing_is_evicted_unasked"),
     ("set ", "a_cache_that_is_larger_than_its_container_evicts_in_time_and_is_warned"),

@@ -3,7 +3,7 @@
 
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask_ok, connect, start, wait_until};
-use simurgh_tests::server::Server;
+use simurgh_tests::server::{Program, Server};
 use std::ops::Range;
 
 const NO_FILES: [&str; 4] = ["--appendonly", "no", "--save", ""];
@@ -70,6 +70,17 @@ fn disable_thp_keeps_a_large_heap_on_small_pages() {
     store_megabytes(&mut client, 0..300);
     wait_for_timer(&mut client);
     assert!(!may_have_huge_pages(&server));
+}
+
+#[test]
+fn an_idle_server_gives_freed_memory_back() {
+    let without_decay = ["env", "_RJEM_MALLOC_CONF=dirty_decay_ms:-1"];
+    let server = Server::start_wrapped(&Program::Ours, &NO_FILES, &without_decay).unwrap();
+    let mut client = connect(&server);
+    let empty = anonymous_kibibytes(&server);
+    store_megabytes(&mut client, 0..50);
+    delete(&mut client, 0..50);
+    wait_until("the memory is back", || anonymous_kibibytes(&server) < empty + (10 << 10));
 }
 
 #[test]

@@ -447,6 +447,7 @@ mod tests {
                 purge: || (),
                 prepare_move: |_| false,
                 set_moving: |_| (),
+                empty_thread_cache: || (),
                 use_arena: |_| (),
             };
             Gauge::new(1, Some(allocator))

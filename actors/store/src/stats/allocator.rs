@@ -37,6 +37,8 @@ pub struct Allocator {
     pub prepare_move: fn(*const u8) -> bool,
     /// Begins or ends a series of such moves in the calling thread.
     pub set_moving: fn(bool),
+    /// Empties the calling thread's cache of free memory.
+    pub empty_thread_cache: fn(),
     /// Gives the calling thread the arena of the core with this number.
     pub use_arena: fn(usize),
 }

@@ -36,7 +36,8 @@ impl ContainerWatch {
         }
         self.due_second = second + LOOK_SECONDS;
         let live = node.configuration().current();
-        let container = container_memory(&live.config);
+        let container =
+            process::container_memory_limit().map(|limit| ContainerMemory::new(limit, node.process().cores));
         let limit_of = |container: Option<ContainerMemory>| container.map(|container| container.limit_bytes);
         if limit_of(container) == limit_of(live.settings.container) {
             return;

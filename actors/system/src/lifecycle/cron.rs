@@ -4,6 +4,7 @@ use crate::lifecycle::balance::Balancer;
 use crate::lifecycle::container::ContainerWatch;
 use crate::lifecycle::idle::close_idle;
 use crate::lifecycle::page_size::PageSize;
+use crate::lifecycle::unused_memory::UnusedMemory;
 use simurgh_admin::import;
 use simurgh_kernel::time;
 use simurgh_node::Node;
@@ -29,6 +30,7 @@ struct CronState {
     local_expiry_cursor: Option<LocalKey>,
     balancer: Balancer,
     page_size: PageSize,
+    unused_memory: UnusedMemory,
     container: ContainerWatch,
 }
 
@@ -56,6 +58,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
     if !node.store().shutdown().is_asked() && !node.debug().cron_paused.load(Relaxed) {
         sample(node);
         state.page_size.choose(node);
+        state.unused_memory.give_back(node);
         if let Some(cores) = node.cores().get() {
             let busy_poll = Duration::from_micros(node.configuration().current().config.busy_poll_microseconds);
             cores.iter().for_each(|core| core.set_busy_poll(busy_poll));

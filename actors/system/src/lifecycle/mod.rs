@@ -16,6 +16,7 @@ pub mod page_size;
 pub mod preflight;
 mod starting;
 mod stop;
+mod unused_memory;
 
 use crate::lifecycle::starting::StartingNode;
 pub use crate::lifecycle::stop::Running;
