@@ -34,6 +34,7 @@ pub use simurgh_keyspace::hidden::HiddenSlots;
 pub use simurgh_keyspace::key_sizes::KeySizes;
 pub use simurgh_keyspace::notify::{Class, KeyspaceEvent};
 pub use simurgh_keyspace::occupied::Occupied;
+pub use simurgh_keyspace::part_figures::PartFigures;
 pub use simurgh_keyspace::shard::{Layout, Shard, ShardStats, ShardStep, Shards, SharedLookups};
 pub use simurgh_keyspace::view_read::ViewRead;
 pub use simurgh_keyspace::wait_queues::WaitCursor;

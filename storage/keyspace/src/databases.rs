@@ -6,11 +6,13 @@
 use crate::audit::Figure;
 use crate::cold::Tier;
 use crate::database::Database;
+use crate::part_figures::PartFigures;
 use crate::prefix_sizes::PrefixSizes;
 use simurgh_protocol::acl::PrefixCounters;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The databases from this number on begin sparse (`tables.rs`). Most users have only database 0, and where there are many, most are small.
 pub const DENSE: usize = 1;
@@ -26,6 +28,8 @@ pub struct Databases {
     parked: Vec<Option<Box<Database>>>,
     parked_bytes: usize,
     parked_content_bytes: usize,
+    /// Made when INFO asks, and kept until another database is opened.
+    parked_figures: OnceLock<Vec<PartFigures>>,
     /// Stands in for a database that was never opened.
     empty: Database,
     /// The parked databases that have keys or a part in a snapshot, and the open one if `is_open_listed`.
@@ -68,6 +72,7 @@ impl Databases {
             parked: (0..count).map(|_| None).collect(),
             parked_bytes: 0,
             parked_content_bytes: 0,
+            parked_figures: OnceLock::new(),
             empty: empty(),
             used: BTreeSet::new(),
             is_open_listed: false,
@@ -136,6 +141,7 @@ impl Databases {
             self.used.insert(from);
         }
         self.parked.swap(from, to);
+        self.parked_figures.take();
         (self.open_number, self.prefixes_counted) = (to, 0);
     }
 
@@ -190,6 +196,7 @@ impl Databases {
         self.parked_bytes = self.parked_bytes + last.bytes() - self.open.bytes();
         self.parked_content_bytes = self.parked_content_bytes + last.content_bytes() - self.open.content_bytes();
         self.parked[last_number] = Some(last);
+        self.parked_figures.take();
         (self.open_number, self.open_indexed) = (number, Expiries::of(&self.open));
     }
 
@@ -234,6 +241,7 @@ impl Databases {
             (index(|first| first.key) == self.key_expiries, Figure::Expiries),
             (index(|first| first.field) == self.field_expiries, Figure::FieldExpiries),
             (used == self.used, Figure::UsedDatabases),
+            (self.parked_figures.get().is_none_or(|kept| *kept == self.read_parked_figures()), Figure::UsedDatabases),
         ];
         checks.into_iter().find(|(holds, _)| !holds).map(|(_, figure)| figure)
     }
@@ -246,6 +254,23 @@ impl Databases {
             let number = listed.next_if(|next| unlisted.is_none_or(|open| *next < open)).or_else(|| unlisted.take())?;
             Some((number, self.get(number)))
         })
+    }
+
+    /// Calls `with` for each database that has keys: the parked ones in order, then the open one.
+    pub fn for_each_figures(&self, with: impl FnMut(&PartFigures)) {
+        let parked = match self.tier {
+            // Whether cold keys are left can turn out while their database is parked.
+            Some(_) => Cow::Owned(self.read_parked_figures()),
+            None => Cow::Borrowed(self.parked_figures.get_or_init(|| self.read_parked_figures())),
+        };
+        parked.iter().chain(&PartFigures::of(self.open_number, &self.open)).for_each(with);
+    }
+
+    fn read_parked_figures(&self) -> Vec<PartFigures> {
+        let parked = self.used.iter().filter_map(|number| PartFigures::of(*number, self.parked[*number].as_deref()?));
+        let mut figures = Vec::with_capacity(self.used.len() - usize::from(self.is_open_listed));
+        figures.extend(parked);
+        figures
     }
 
     /// Whether any key has an expiry.

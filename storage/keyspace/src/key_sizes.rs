@@ -71,6 +71,7 @@ impl KeySizes {
     }
 
     /// Changes the count of a bin, if there is such a bin. A storage engine may name any.
+    #[inline]
     pub(crate) fn adjust(&mut self, (kind, bin): Bin, values: i64) {
         if let Some(count) = self.0.get_mut(usize::from(kind)).and_then(|bins| bins.get_mut(usize::from(bin))) {
             *count = count.saturating_add_signed(values);
@@ -100,12 +101,43 @@ impl KeySizes {
     }
 }
 
+/// A histogram of few values in few bins. A place with a count of 0 is free.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FewSizes([(Bin, u8); FEW_BINS]);
+
+impl FewSizes {
+    fn place_of(&self, bin: Bin) -> Option<usize> {
+        self.0.iter().position(|(own, count)| *own == bin && *count > 0)
+    }
+
+    /// Returns false if there is no room.
+    fn add(&mut self, bin: Bin) -> bool {
+        let place = self.place_of(bin).or_else(|| self.0.iter().position(|(_, count)| *count == 0));
+        let Some(place) = place.filter(|place| self.0[*place].1 < u8::MAX) else { return false };
+        self.0[place] = (bin, self.0[place].1 + 1);
+        true
+    }
+
+    fn subtract(&mut self, bin: Bin) {
+        let place = self.place_of(bin).expect("the value was counted");
+        self.0[place].1 -= 1;
+    }
+
+    /// Adds these counts to `sum`.
+    #[inline]
+    pub fn add_to(&self, sum: &mut KeySizes) {
+        for (bin, count) in self.0.iter().filter(|(_, count)| *count > 0) {
+            sum.adjust(*bin, i64::from(*count));
+        }
+    }
+}
+
 /// The histogram of one shard's part of a database. A whole one is larger than the keys of a small part, so it comes when it is needed.
 #[derive(Debug, Default)]
 pub struct PartSizes {
     whole: Option<Box<KeySizes>>,
-    /// The counts until there is a whole histogram. A place with a count of 0 is free.
-    few: [(Bin, u8); FEW_BINS],
+    /// The counts until there is a whole histogram.
+    few: FewSizes,
 }
 
 impl PartSizes {
@@ -120,28 +152,23 @@ impl PartSizes {
     #[cold]
     fn change_few(&mut self, before: Option<Bin>, after: Option<Bin>) {
         if let Some(bin) = before {
-            let place = self.place_of(bin).expect("the value was counted");
-            self.few[place].1 -= 1;
+            self.few.subtract(bin);
         }
-        let Some(bin) = after else { return };
-        let place = self.place_of(bin).or_else(|| self.few.iter().position(|(_, count)| *count == 0));
-        match place.filter(|place| self.few[*place].1 < u8::MAX) {
-            Some(place) => self.few[place] = (bin, self.few[place].1 + 1),
-            None => self.make_whole().add(after),
+        if after.is_some_and(|bin| !self.few.add(bin)) {
+            self.make_whole().add(after);
         }
-    }
-
-    fn place_of(&self, bin: Bin) -> Option<usize> {
-        self.few.iter().position(|(own, count)| *own == bin && *count > 0)
     }
 
     /// Counts in a whole histogram from now on, which takes no search.
     pub(crate) fn make_whole(&mut self) -> &mut KeySizes {
         let whole = self.whole.get_or_insert_default();
-        for (bin, count) in std::mem::take(&mut self.few) {
-            whole.adjust(bin, count.into());
-        }
+        std::mem::take(&mut self.few).add_to(whole);
         whole
+    }
+
+    /// All counts, unless there is a whole histogram.
+    pub(crate) fn few(&self) -> Option<FewSizes> {
+        self.whole.is_none().then_some(self.few)
     }
 
     /// Bytes of the whole histogram, if there is one.
@@ -151,17 +178,15 @@ impl PartSizes {
 
     /// The number of values in all bins.
     pub fn total(&self) -> u64 {
-        let few: u64 = self.few.iter().map(|(_, count)| u64::from(*count)).sum();
+        let few: u64 = self.few.0.iter().map(|(_, count)| u64::from(*count)).sum();
         few + self.whole.as_deref().map_or(0, KeySizes::total)
     }
 
     /// Adds these counts to `sum`.
     pub fn add_to(&self, sum: &mut KeySizes) {
-        if let Some(whole) = &self.whole {
-            return sum.merge(whole);
-        }
-        for (bin, count) in self.few.iter().filter(|(_, count)| *count > 0) {
-            sum.adjust(*bin, i64::from(*count));
+        match &self.whole {
+            Some(whole) => sum.merge(whole),
+            None => self.few.add_to(sum),
         }
     }
 }

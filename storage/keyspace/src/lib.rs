@@ -26,6 +26,7 @@ pub mod key_sizes;
 pub mod labels;
 pub mod notify;
 pub mod occupied;
+pub mod part_figures;
 mod prefix_sizes;
 mod recently_evicted;
 pub mod shard;

@@ -10,6 +10,7 @@ use crate::effects::{Effects, deletion};
 use crate::eviction::Pool;
 use crate::hidden::HiddenSlots;
 use crate::key_map::KeyMap;
+use crate::part_figures::PartFigures;
 use crate::wait_queues::WaitQueues;
 use crate::watch::WatchedKey;
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
@@ -223,6 +224,11 @@ impl Shard {
     /// Its parts of databases that have keys, with their numbers, in order. Empty databases cost nothing here.
     pub fn used_databases(&self) -> impl Iterator<Item = (usize, &Database)> {
         self.databases.used_from(0).filter(|(_, database)| !database.is_empty())
+    }
+
+    /// Calls `with` for the figures of each of those parts. This is much quicker than reading the parts, if it is repeated.
+    pub fn for_each_figures(&self, with: impl FnMut(&PartFigures)) {
+        self.databases.for_each_figures(with);
     }
 
     /// Exchanges two databases.

@@ -1,6 +1,7 @@
 //! How much memory and address space the server takes.
 
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, run_background_job, start};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_field, run_background_job, start};
 use simurgh_tests::server::{Program, Server};
 
 fn start_within(mebibytes: u64) -> anyhow::Result<Server> {
@@ -55,13 +56,36 @@ fn a_compressed_list_is_smaller_and_reads_the_same_after_a_reload() {
 fn small_databases_take_little_memory_in_many_shards() {
     let server = start(&["--threads", "16", "--appendonly", "no", "--enable-debug-command", "yes"]);
     let mut client = connect(&server);
-    let empty = info_number(&mut client, "used_memory");
+    // The other sections of INFO keep figures for each database.
+    let used = |client: &mut TestClient| info_field(&ask(client, "INFO memory"), "used_memory").parse::<u64>().unwrap();
+    let empty = used(&mut client);
     for database in 1..16 {
         ask_ok(&mut client, &format!("SELECT {database}"));
         ask_ok(&mut client, "DEBUG POPULATE 1000 key 20");
     }
-    let grown = info_number(&mut client, "used_memory").saturating_sub(empty);
+    let grown = used(&mut client).saturating_sub(empty);
     assert!(grown < 6 << 20, "15,000 short keys take {grown} bytes");
     assert_has(&ask(&mut client, "INFO keysizes"), "db15_distrib_strings_sizes:16=1000");
     assert_has(&ask(&mut client, "INFO keyspace"), "db15:keys=1000,");
+}
+
+#[test]
+fn info_follows_each_change_of_a_database_that_it_has_counted() {
+    let server = start(&["--shards", "1"]);
+    let mut client = connect(&server);
+    let mut counts_after = |requests: &[&str]| {
+        for request in requests {
+            ask_ok(&mut client, *request);
+        }
+        let info = ask(&mut client, "INFO keyspace keysizes");
+        let lines = info.lines().filter(|line| line.starts_with("db"));
+        lines.map(|line| line.split(",expires").next().unwrap()).collect::<Vec<_>>().join(" ")
+    };
+    let filled = counts_after(&["SELECT 5", "SET a 1", "SELECT 2", "RPUSH l x y"]);
+    assert_eq!(filled, "db2:keys=1 db5:keys=1 db2_distrib_lists_items:2=1 db5_distrib_strings_sizes:1=1");
+    let swapped = counts_after(&["SWAPDB 2 5"]);
+    assert_eq!(swapped, "db2:keys=1 db5:keys=1 db2_distrib_strings_sizes:1=1 db5_distrib_lists_items:2=1");
+    let moved = counts_after(&["MOVE a 5", "SET b 1", "DEL b"]);
+    assert_eq!(moved, "db5:keys=2 db5_distrib_strings_sizes:1=1 db5_distrib_lists_items:2=1");
+    assert_eq!(counts_after(&["FLUSHALL"]), "");
 }

@@ -87,7 +87,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn keyspace(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for (number, database) in &source.census.databases {
+    for (number, database) in source.census.databases.iter() {
         let (KeyCounts { keys, expiring, hashes_expiring }, times) = (database.counts, &database.expiries);
         let total_ms = times.iter().map(|at_ms| (at_ms - source.now_ms).max(0)).fold(0, i64::saturating_add);
         let average = total_ms.checked_div(times.len() as i64).unwrap_or(0);
@@ -99,7 +99,7 @@ pub(super) fn keyspace(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for (number, database) in &source.census.databases {
+    for (number, database) in source.census.databases.iter() {
         for (name, text) in database.sizes.iter().flat_map(|sizes| sizes.lines()) {
             lines.field(&format!("db{number}_distrib_{name}"), text);
         }

@@ -7,8 +7,7 @@ use super::hold::ShardHold;
 use super::{ShardMailbox, ShardMessage};
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::ShardSet;
-use simurgh_storage::{Database, KeySizes, Shard, ShardStats, Shards};
-use std::collections::BTreeMap;
+use simurgh_storage::{KeySizes, PartFigures, Shard, ShardStats, Shards};
 use std::time::Duration;
 
 /// How long a census waits for busy shards.
@@ -51,9 +50,8 @@ pub struct KeyCounts {
 }
 
 impl KeyCounts {
-    fn of(database: &Database) -> Self {
-        let all = database.counts_at_most();
-        Self { keys: all.keys, expiring: all.expiring, hashes_expiring: all.hashes_expiring }
+    fn of(part: &PartFigures) -> Self {
+        Self { keys: part.keys, expiring: part.expiring, hashes_expiring: part.hashes_expiring }
     }
 
     fn add(&mut self, part: Self) {
@@ -76,14 +74,46 @@ pub struct DatabaseFigures {
 }
 
 impl DatabaseFigures {
-    fn add_sizes(&mut self, part: &Database) {
+    fn add_sizes(&mut self, shard: &Shard, part: &PartFigures) {
         let sizes = self.sizes.get_or_insert_default();
-        part.sizes().add_to(sizes);
-        if let Some(space) = part.space()
+        if let Some(few) = &part.sizes {
+            return few.add_to(sizes);
+        }
+        let database = shard.database(part.number);
+        database.sizes().add_to(sizes);
+        if let Some(space) = database.space()
             && !std::mem::replace(&mut self.has_cold_sizes, true)
         {
             sizes.merge(&space.cold_sizes());
         }
+    }
+}
+
+/// The databases that have keys.
+#[derive(Debug, Default)]
+pub struct CountedDatabases {
+    by_number: Vec<(usize, DatabaseFigures)>,
+    /// The place after the last one that was asked for. Each shard names its databases in order, so this mostly saves the search.
+    next: usize,
+}
+
+impl CountedDatabases {
+    /// Each with its number, in order.
+    pub fn iter(&self) -> impl Iterator<Item = (usize, &DatabaseFigures)> {
+        self.by_number.iter().map(|(number, figures)| (*number, figures))
+    }
+
+    /// The figures of a database, which are added if there are none.
+    fn get_mut(&mut self, number: usize) -> &mut DatabaseFigures {
+        let mut place = self.next;
+        if self.by_number.get(place).is_none_or(|(own, _)| *own != number) {
+            place = self.by_number.binary_search_by_key(&number, |(own, _)| *own).unwrap_or_else(|free| {
+                self.by_number.insert(free, (number, DatabaseFigures::default()));
+                free
+            });
+        }
+        self.next = place + 1;
+        &mut self.by_number[place].1
     }
 }
 
@@ -131,7 +161,8 @@ impl LastVisits {
         last.renew_sums(shard);
         if !has_many_databases(shard) {
             last.databases.clear();
-            last.databases.extend(shard.used_databases().map(|(number, database)| (number, KeyCounts::of(database))));
+            let parts = shard.used_databases().filter_map(|(number, database)| PartFigures::of(number, database));
+            last.databases.extend(parts.map(|part| (part.number, KeyCounts::of(&part))));
         }
     }
 
@@ -162,8 +193,7 @@ fn has_many_databases(shard: &Shard) -> bool {
 #[derive(Debug, Default)]
 pub struct Census {
     pub shards: Vec<ShardFigures>,
-    /// The databases that have keys, by number.
-    pub databases: BTreeMap<usize, DatabaseFigures>,
+    pub databases: CountedDatabases,
     /// Shards that stayed busy.
     pub stale_shards: usize,
 }
@@ -200,7 +230,6 @@ impl Census {
         self.visit(shard, &mut last.of(shard.index()), detail);
     }
 
-    /// There may be hundreds of databases in each of hundreds of shards, so each is read once.
     fn visit(&mut self, shard: &Shard, last: &mut LastVisit, detail: CensusDetail) {
         last.renew_sums(shard);
         self.shards.push(last.figures);
@@ -208,18 +237,18 @@ impl Census {
             return;
         }
         last.databases.clear();
-        for (number, database) in shard.used_databases() {
-            let counts = KeyCounts::of(database);
-            last.databases.push((number, counts));
-            let figures = self.databases.entry(number).or_default();
+        shard.for_each_figures(|part| {
+            let counts = KeyCounts::of(part);
+            last.databases.push((part.number, counts));
+            let figures = self.databases.get_mut(part.number);
             figures.counts.add(counts);
-            if counts.expiring > 0 {
-                database.sample_expiries(&mut figures.expiries, TTL_SAMPLES);
+            if counts.expiring > 0 && figures.expiries.len() < TTL_SAMPLES {
+                shard.database(part.number).sample_expiries(&mut figures.expiries, TTL_SAMPLES);
             }
             if detail == CensusDetail::Sizes {
-                figures.add_sizes(database);
+                figures.add_sizes(shard, part);
             }
-        }
+        });
     }
 
     /// Returns false if the shard's figures are not published.
@@ -227,8 +256,8 @@ impl Census {
         let Some(published) = &visit.published else { return false };
         self.add(visit, detail);
         if detail >= CensusDetail::Databases {
-            for (number, part) in &published.databases {
-                let figures = self.databases.entry(*number).or_default();
+            for (number, part) in published.databases.iter() {
+                let figures = self.databases.get_mut(number);
                 let room = TTL_SAMPLES.saturating_sub(figures.expiries.len());
                 figures.expiries.extend(part.expiries.iter().take(room));
                 if let Some(sizes) = part.sizes.as_ref().filter(|_| detail == CensusDetail::Sizes) {
@@ -243,7 +272,7 @@ impl Census {
         self.shards.push(visit.figures);
         if detail >= CensusDetail::Databases {
             for (number, part) in &visit.databases {
-                self.databases.entry(*number).or_default().counts.add(*part);
+                self.databases.get_mut(*number).counts.add(*part);
             }
         }
     }

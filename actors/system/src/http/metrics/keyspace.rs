@@ -73,7 +73,7 @@ impl KeyspaceTotals {
         }
         totals.hits += node.stats().shared_hits.get();
         totals.misses += node.stats().shared_misses.get();
-        for (&number, database) in &census.databases {
+        for (number, database) in census.databases.iter() {
             totals.databases[number.min(DATABASES_MAX)].add(database, now_ms);
         }
         (census.stale_shards == 0).then_some(totals)
