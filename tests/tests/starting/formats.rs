@@ -1,4 +1,4 @@
-//! The stored folders of `tests/format-6`, `tests/format-10`, `tests/format-12` and `tests/format-13` open whole.
+//! The stored folders from `tests/format-4` to `tests/format-13` open whole.
 
 use super::operator::*;
 use simurgh_tests::kit::{connect, info_number, wait_for_info, wait_for_reply};
@@ -87,6 +87,16 @@ fn open_whole(name: &str, options: &str, contents: &Contents) -> Server {
 #[test]
 fn data_of_format_3_opens_whole() {
     open_whole("format-6/types", "", OF_FORMAT_6);
+}
+
+#[test]
+fn a_group_of_format_4_opens_whole() {
+    let mut server = open_whole("format-4/group", "", OF_FORMAT_6);
+    wait_for_info(&mut connect(&server), "group_protocol", "6");
+    // This start reads the state that the first one has written.
+    server.kill();
+    assert_whole_after_start(&mut server);
+    assert_eq!(run(&server, "ACL USERS"), "app default");
 }
 
 #[test]
