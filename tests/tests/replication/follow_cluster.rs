@@ -7,7 +7,8 @@ use simurgh_tests::nodes::{ClusterNode, primaries, wait_until_serving};
 use simurgh_tests::server::{HARNESS_VARIABLES, Program};
 use simurgh_tests::signal::signal;
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
@@ -367,4 +368,37 @@ fn search_indexes_move_as_they_are_at_the_switch() {
     tool.switch(&mut new, &request);
     assert_eq!(new.0[1].run("FT._LIST"), "{a}early {b}brief");
     assert_eq!(new.0[1].run("FT.SEARCH {a}shelf bird NOCONTENT"), "2 {a} {b}");
+}
+
+/// Answers PING and INFO as release 0.4.0 does. Returns the port.
+fn pose_as_old_release() -> u16 {
+    const INFO: &str = "simurgh_version:0.4.0\r\n";
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for socket in listener.incoming().map_while(Result::ok) {
+            for line in BufReader::new(&socket).lines().map_while(Result::ok) {
+                let _ = match line.as_str() {
+                    "PING" => write!(&socket, "+PONG\r\n"),
+                    "INFO" => write!(&socket, "${}\r\n{INFO}\r\n", INFO.len()),
+                    _ => Ok(()),
+                };
+            }
+        }
+    });
+    port
+}
+
+#[test]
+fn a_target_with_a_replica_from_before_the_previous_release_is_refused() {
+    let [mut old, mut new] = [(); 2].map(|()| primaries("ours", &["0 16383"], "").unwrap());
+    let port = pose_as_old_release();
+    let mut replica = ClusterNode::start("ours", &format!("--cluster-announce-port {port}")).unwrap();
+    replica.meet(&new[0]);
+    replica.follow(&mut new[0]);
+    wait_until_serving(&mut old);
+    wait_until_serving(&mut new);
+    let report = failing_tool(&["follow", &old[0].server.address.to_string(), &new[0].server.address.to_string()]);
+    assert_has(&report, &format!(":{port} is too old"));
+    assert_has(&report, "Go one release at a time");
 }

@@ -7,13 +7,20 @@ use crate::cluster::listing::{ListedNode, NodeListing};
 use crate::indexes::Definitions;
 use crate::remote::RemoteServer;
 use crate::together::{all_of, together};
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use simurgh_kernel::net::tls::TlsClient;
+use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use std::cell::{Cell, RefCell};
+use std::time::Duration;
+
+/// How long a node without slots may take to tell its release.
+const RELEASE_PATIENCE: Duration = Duration::from_secs(5);
 
 pub struct TargetCluster {
     pub primaries: Vec<ListedNode>,
+    /// Replicas, and primaries without slots.
+    others: Vec<ListedNode>,
     /// The longest argument that all primaries take.
     pub argument_bytes_max: Cell<usize>,
     /// The search indexes that it has got from this tool.
@@ -24,7 +31,8 @@ impl TargetCluster {
     pub async fn discover(seed: &mut RemoteServer) -> Result<Self> {
         let listing = NodeListing::read(seed).await?;
         let primaries = listing.primaries(&seed.url.address)?;
-        Ok(Self { primaries, argument_bytes_max: Cell::new(usize::MAX), definitions: RefCell::default() })
+        let others = listing.0.into_iter().filter(|node| node.slots.is_empty()).collect();
+        Ok(Self { primaries, others, argument_bytes_max: Cell::new(usize::MAX), definitions: RefCell::default() })
     }
 
     /// An index into the primaries.
@@ -53,6 +61,7 @@ impl TargetCluster {
             let share = bytes / u64::from(HashSlot::COUNT) * listed.slots.len() as u64;
             warnings.extend(shortage(&listed.url.address.to_string(), &primary.info().await?, share).map(|it| it.text));
         }
+        together(self.others.iter().map(|node| check_release_of(node, tls))).await?;
         Ok(warnings)
     }
 
@@ -115,4 +124,12 @@ impl TargetCluster {
         };
         all_of(self.primaries.iter().map(end)).await.into_iter().flatten().collect()
     }
+}
+
+/// A primary of the previous release may still have an older replica, which would run the copied writes by other rules.
+/// A node that is down does not prevent a move.
+async fn check_release_of(node: &ListedNode, tls: Option<&TlsClient>) -> Result<()> {
+    let asked = async { RemoteServer::connect(node.url.clone(), tls).await?.info().await };
+    let Ok(Ok(info)) = time::timeout(RELEASE_PATIENCE, asked).await else { return Ok(()) };
+    info.check_release().with_context(|| format!("the target's node {} is too old", node.url.address))
 }
