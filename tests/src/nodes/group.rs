@@ -1,7 +1,7 @@
-//! A group that begins with GROUP CREATE, and that further nodes join.
+//! Groups and clusters of ours, node by node: from GROUP CREATE, from a list of peers, or from CLUSTER MEET.
 
 use crate::failing_disk::shim;
-use crate::kit::{ask, connect, info_field, start_program, wait_until};
+use crate::kit::{ask, connect, info_field, start_program, text, wait_until};
 use crate::server::{Program, Server, free_address};
 
 /// A server that can be in a group. A failing test prints its log.
@@ -36,17 +36,51 @@ impl GroupNode {
         Self::start_by(start, name, options)
     }
 
+    /// A primary that `start` runs on stored files. It keeps its stored name, because another would make it a new node.
+    pub fn resume(start: impl FnOnce(&[&str]) -> Server, options: &str) -> Self {
+        let mut node = Self::start_unnamed(start, options);
+        node.wait_for("group_role", "primary");
+        node.name = node.field("group_node_name");
+        node
+    }
+
     fn start_by(start: impl FnOnce(&[&str]) -> Server, name: &str, options: &str) -> Self {
+        let mut node = Self::start_unnamed(start, &format!("--group-node-name {name} {options}"));
+        node.name = name.to_owned();
+        node
+    }
+
+    fn start_unnamed(start: impl FnOnce(&[&str]) -> Server, options: &str) -> Self {
         let group_port = free_port();
-        let all = format!(
-            "--appendonly yes --enable-debug-command yes --group-port {group_port} --group-node-name {name} {options}"
-        );
-        Self { server: start(&all.split_whitespace().collect::<Vec<_>>()), name: name.to_owned(), group_port }
+        let all = format!("--appendonly yes --enable-debug-command yes --group-port {group_port} {options}");
+        Self { server: start(&all.split_whitespace().collect::<Vec<_>>()), name: String::new(), group_port }
+    }
+
+    /// This node as an entry of `group-peers`.
+    pub fn as_peer(&self) -> String {
+        format!("{}@{}", self.server.address, self.group_port)
+    }
+
+    /// The request that introduces another node to this one.
+    pub fn meeting(&self) -> String {
+        format!("CLUSTER MEET 127.0.0.1 {} {}", self.server.address.port(), self.group_port)
+    }
+
+    /// Joins the cluster of `other`.
+    #[track_caller]
+    pub fn meet(&self, other: &Self) {
+        assert_eq!(self.ask(&other.meeting()), "OK");
+    }
+
+    /// Joins the group of a primary that it has met.
+    #[track_caller]
+    pub fn replicate(&self, primary: &Self) {
+        assert_eq!(self.ask(&format!("CLUSTER REPLICATE {}", primary.ask("CLUSTER MYID"))), "OK");
     }
 
     /// A node that asks this one to let it join.
     pub fn start_beside(&self, name: &str, options: &str) -> Self {
-        Self::start(name, &format!("--group-peers {}@{} {options}", self.server.address, self.group_port))
+        Self::start(name, &format!("--group-peers {} {options}", self.as_peer()))
     }
 
     /// Asks on a new connection, because a deposed primary closes the old ones.
@@ -55,10 +89,16 @@ impl GroupNode {
         ask(&mut connect(&self.server), request)
     }
 
+    /// The reply, or nothing if the node closes the connection because its role changes.
+    pub fn try_ask(&self, request: &str) -> String {
+        let words: Vec<&str> = request.split(' ').collect();
+        connect(&self.server).ask(&words).map(|reply| text(&reply)).unwrap_or_default()
+    }
+
     /// A field of INFO group, or nothing if the connection ends first.
     pub fn field(&self, name: &str) -> String {
         let reply = connect(&self.server).ask(&["INFO", "group"]);
-        reply.map(|reply| info_field(&crate::kit::text(&reply), name).to_owned()).unwrap_or_default()
+        reply.map(|reply| info_field(&text(&reply), name).to_owned()).unwrap_or_default()
     }
 
     /// Waits until a field of INFO group has this value.
@@ -104,6 +144,32 @@ pub fn three(options: &str) -> [GroupNode; 3] {
     let (second, third) = (first.start_beside("b", options), first.start_beside("c", options));
     wait_until_whole(&[&first, &second, &third]);
     [first, second, third]
+}
+
+/// Starts new nodes again, with these further options and with all of them in `group-peers`. Their ports are known only now.
+pub fn list_each_other(nodes: &mut [GroupNode], options: &str) {
+    let peers: Vec<String> = nodes.iter().map(GroupNode::as_peer).collect();
+    let options = format!("{options} --group-peers {}", peers.join(" "));
+    for node in nodes {
+        node.server.kill();
+        node.server.options.extend(options.split_whitespace().map(str::to_owned));
+        node.server.launch().expect("the node starts with its peers");
+    }
+}
+
+/// Makes a cluster of nodes in cluster mode. The first `members` are its only group, and the first node is the primary.
+/// The other nodes only vote.
+#[track_caller]
+pub fn form_cluster(nodes: &[GroupNode], members: usize) {
+    let primary = &nodes[0];
+    assert_eq!(primary.ask("CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
+    for node in &nodes[1..] {
+        node.meet(primary);
+    }
+    for node in &nodes[1..members] {
+        node.replicate(primary);
+    }
+    wait_until_whole(&nodes[..members].iter().collect::<Vec<_>>());
 }
 
 /// Waits until one of the nodes is the primary.

@@ -1,6 +1,6 @@
 //! A group of three in an asynchronous cluster goes on with any one of its nodes.
 
-use crate::group::nodes::{GroupNode, wait_until_whole};
+use crate::group::nodes::{GroupNode, form_cluster};
 use simurgh_tests::kit::{ask, assert_has, connect, connect_raw, http_get, send, text, wait_for_reply, wait_until};
 use simurgh_tests::server::free_address;
 use std::io::{Read, Write};
@@ -24,16 +24,8 @@ fn cluster_with_timeouts(timeouts: &str, of_primary: &str) -> [GroupNode; 5] {
         _ => GroupNode::start(name, &options),
     };
     let nodes = ["a", "b", "c", "d", "e"].map(start);
-    let [a, b, c, ..] = &nodes;
-    assert_eq!(a.ask("CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
-    for node in &nodes[1..] {
-        assert_eq!(node.ask(&format!("CLUSTER MEET 127.0.0.1 {} {}", a.server.address.port(), a.group_port)), "OK");
-    }
-    for node in [b, c] {
-        assert_eq!(node.ask(&format!("CLUSTER REPLICATE {}", a.ask("CLUSTER MYID"))), "OK");
-    }
-    wait_until_whole(&[a, b, c]);
-    let mut client = connect(&a.server);
+    form_cluster(&nodes, 3);
+    let mut client = connect(&nodes[0].server);
     for request in ["CLIENT DURABILITY quorum", "SET k 1"] {
         assert_eq!(ask(&mut client, request), "OK");
     }

@@ -3,7 +3,7 @@
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, failing_tool, info, read, send, wait_for_reply, wait_until,
 };
-use simurgh_tests::nodes::{ClusterNode, GroupNode, primary_of, wait_until_serving, wait_until_whole};
+use simurgh_tests::nodes::{ClusterNode, GroupNode, list_each_other, primary_of, wait_until_serving, wait_until_whole};
 use simurgh_tests::server::Server;
 
 /// The primary, a replica, and a node that is not in cluster mode.
@@ -198,15 +198,8 @@ fn requests_wait_for_an_election_and_fail_without_a_majority() {
 
 #[test]
 fn a_new_cluster_takes_a_write_without_keys_as_soon_as_it_names_its_primary() {
-    // The nodes can list each other only once all have their ports.
     let mut nodes = ["a", "b", "c"].map(|name| GroupNode::start(name, ""));
-    let peers = nodes.each_ref().map(|node| format!("{}@{}", node.server.address, node.group_port));
-    let options = format!("--cluster-enabled yes --cluster-groups 3 --group-peers {}", peers.join(" "));
-    for node in &mut nodes {
-        node.server.kill();
-        node.server.options.extend(options.split(' ').map(str::to_owned));
-        node.server.launch().unwrap();
-    }
+    list_each_other(&mut nodes, "--cluster-enabled yes --cluster-groups 3");
     wait_until("the cluster is formed", || nodes[0].ask("CLUSTER INFO").contains("cluster_state:ok"));
     let [mut transaction, mut script] = [(); 2].map(|()| connect(&nodes[0].server));
     ["MULTI", "FLUSHALL", "EXEC"].into_iter().for_each(|request| send(&mut transaction, request));

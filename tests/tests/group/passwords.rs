@@ -47,22 +47,18 @@ fn ask_as_admin(node: &GroupNode, request: &str) -> String {
     ask(&mut client, request)
 }
 
-fn meeting_with(node: &GroupNode) -> String {
-    format!("CLUSTER MEET 127.0.0.1 {} {}", node.server.address.port(), node.group_port)
-}
-
 #[test]
 fn a_meeting_needs_a_login_in_both_directions_if_a_client_needs_one_to_change_users() {
     for default in ["off", "on >other ~* &* +@all", "on nopass ~* +@read +ping +info"] {
         let guarded = GroupNode::start("a", &format!("--cluster-enabled yes {ADMIN} --user default {default}"));
         let stranger = GroupNode::start("x", "--cluster-enabled yes");
         let mut intruder = connect(&stranger.server);
-        send(&mut intruder, meeting_with(&guarded));
+        send(&mut intruder, guarded.meeting());
         wait_until("the stranger is refused", || guarded.server.has_logged(NEEDS_LOGIN));
 
         let mut admin = connect(&guarded.server);
         assert_eq!(ask(&mut admin, "AUTH admin word"), "OK");
-        send(&mut admin, meeting_with(&stranger));
+        send(&mut admin, stranger.meeting());
         wait_until("the stranger is not trusted", || stranger.server.has_logged("its password differs"));
         assert_has(&ask_as_admin(&guarded, "CLUSTER INFO"), "cluster_known_nodes:1");
         assert_has(&stranger.ask("CLUSTER INFO"), "cluster_known_nodes:1");

@@ -1,8 +1,8 @@
 //! A group and a cluster of the previous release move to this build node by node, and back, while clients write.
 
-use super::nodes::{GroupNode, free_port, is_whole};
+use super::nodes::{GroupNode, is_whole, list_each_other};
 use super::writer::ListWriter;
-use crate::starting::operator::{files_in, prepared};
+use crate::starting::operator::{files_in, started_on};
 use simurgh_cluster::group::VersionRange;
 use simurgh_protocol::HashSlot;
 use simurgh_tests::kit::{assert_has, connect, run_background_job, text, tool, wait_for_info, wait_until};
@@ -24,40 +24,19 @@ struct Deployment {
     groups: usize,
 }
 
-/// The reply, or nothing if the node closes the connection because its role changes.
-fn try_ask(node: &GroupNode, request: &str) -> String {
-    let words: Vec<&str> = request.split(' ').collect();
-    connect(&node.server).ask(&words).map(|reply| text(&reply)).unwrap_or_default()
-}
-
 impl Deployment {
     fn of_previous_release(groups: usize, options: &str) -> Self {
-        // The nodes can list each other only once all have their ports.
         let start = |index| GroupNode::start_program(RELEASED, &format!("n{index}"), OPTIONS);
         let mut nodes: Vec<GroupNode> = (0..3 * groups).map(start).collect();
-        let peers: Vec<String> =
-            nodes.iter().map(|node| format!("{}@{}", node.server.address, node.group_port)).collect();
-        let options = format!("{options} --group-peers {}", peers.join(" "));
-        for node in &mut nodes {
-            node.server.kill();
-            node.server.options.extend(options.split_whitespace().map(str::to_owned));
-            node.server.launch().unwrap();
-        }
+        list_each_other(&mut nodes, options);
         Self::under_load(nodes, groups)
     }
 
     /// A group of the previous release that has grown from a stored folder, and has never finished an upgrade.
     fn of_stored_folder(name: &str) -> Self {
-        let group_port = free_port();
-        let options = format!("{OPTIONS} --enable-debug-command yes --group-port {group_port}");
         let files = files_in(&repository().join("tests").join(name));
-        let mut server = prepared(RELEASED, &options.split_whitespace().collect::<Vec<_>>(), &files);
-        server.launch().unwrap();
-        let options = format!("{OPTIONS} --group-peers {}@{group_port}", server.address);
-        // The node keeps its stored name, because another would make it a new node.
-        let mut first = GroupNode { server, name: String::new(), group_port };
-        first.wait_for("group_role", "primary");
-        first.name = first.field("group_node_name");
+        let first = GroupNode::resume(|words| started_on(RELEASED, words, &files), OPTIONS);
+        let options = format!("{OPTIONS} --group-peers {}", first.as_peer());
         let mut nodes = vec![first];
         nodes.extend(["n1", "n2"].map(|name| GroupNode::start_program(RELEASED, name, &options)));
         Self::under_load(nodes, 1)
@@ -105,7 +84,7 @@ impl Deployment {
         wait_until(&format!("{} is the primary", node.name), || {
             let is_primary = node.field("group_role") == "primary";
             if !is_primary {
-                try_ask(node, &format!("GROUP SWITCHOVER {}", node.name));
+                node.try_ask(&format!("GROUP SWITCHOVER {}", node.name));
             }
             self.settle();
             is_primary
@@ -123,12 +102,12 @@ impl Deployment {
     /// Users travel through Raft's log.
     fn add_user_at(&self, node: usize) {
         let name = format!("user-{node}");
-        try_ask(&self.nodes[node], &format!("ACL SETUSER {name} on nopass"));
+        self.nodes[node].try_ask(&format!("ACL SETUSER {name} on nopass"));
         self.wait_for_user(&name);
     }
 
     fn wait_for_user(&self, name: &str) {
-        wait_until(name, || self.nodes.iter().all(|node| try_ask(node, "ACL USERS").contains(name)));
+        wait_until(name, || self.nodes.iter().all(|node| node.try_ask("ACL USERS").contains(name)));
     }
 
     /// Sends requests on one connection, and returns the last reply. An election may come between, so it begins again then.
@@ -148,13 +127,13 @@ impl Deployment {
     /// An election ends a migration, so it is asked for until the target has the key.
     fn migrate(&self, key: &str, from: usize, to: usize) {
         let slot = HashSlot::of_key(key.as_bytes()).index();
-        let serves = |node: usize| try_ask(&self.nodes[node], &format!("EXISTS {key}")) == "1";
+        let serves = |node: usize| self.nodes[node].try_ask(&format!("EXISTS {key}")) == "1";
         assert!(!serves(to));
         wait_until(&format!("slot {slot} has moved"), || {
             self.make_primary(from);
             self.make_primary(to);
-            let target = try_ask(&self.nodes[to], "CLUSTER MYID");
-            try_ask(&self.nodes[from], &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {target}"));
+            let target = self.nodes[to].try_ask("CLUSTER MYID");
+            self.nodes[from].try_ask(&format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {target}"));
             serves(to)
         });
     }
@@ -165,7 +144,7 @@ impl Deployment {
             wait_until(request, || {
                 self.make_primary(1 - node);
                 self.make_primary(node);
-                try_ask(&self.nodes[node], request).starts_with(reply)
+                self.nodes[node].try_ask(request).starts_with(reply)
             });
         };
         answers(0, "FT._CREATEIFNX i PREFIX 1 d: SCHEMA n NUMERIC SORTABLE t TEXT", "OK");
@@ -179,7 +158,9 @@ impl Deployment {
     }
 
     fn read_list(&self, key: &str) -> Vec<u64> {
-        let read = |node| try_ask(node, &format!("LRANGE {key} 0 -1")).split(' ').map(|it| it.parse().ok()).collect();
+        let read = |node: &GroupNode| {
+            node.try_ask(&format!("LRANGE {key} 0 -1")).split(' ').map(|it| it.parse().ok()).collect()
+        };
         let mut list = None;
         wait_until(&format!("a primary has {key}"), || {
             list = self.nodes.iter().filter(|node| node.field("group_role") == "primary").find_map(read);
@@ -202,8 +183,8 @@ impl Deployment {
         let newest = VersionRange::OFFERED.newest.to_string();
         for (index, node) in self.nodes.iter().enumerate() {
             wait_until("the members have the same data", || {
-                let digest = try_ask(node, "DEBUG DIGEST");
-                digest.len() == 40 && digest == try_ask(self.group_of(index)[0], "DEBUG DIGEST")
+                let digest = node.try_ask("DEBUG DIGEST");
+                digest.len() == 40 && digest == self.group_of(index)[0].try_ask("DEBUG DIGEST")
             });
             // A group would recover from each of these, and so hide that the versions misread each other.
             for line in ["as a new node", "malformed", "contradicts", "protocol of groups"] {
@@ -230,9 +211,9 @@ fn a_group_moves_node_by_node_with_failovers_and_a_rollback() {
     group.add_user_at(2);
     // Only new nodes are left to take over.
     group.fail_over_from(2);
-    assert_has(&try_ask(&group.nodes[0], "GROUP FINISH-UPGRADE"), "n2 runs an older release");
+    assert_has(&group.nodes[0].try_ask("GROUP FINISH-UPGRADE"), "n2 runs an older release");
     group.move_to(OURS, &[2]);
-    assert_has(&try_ask(&group.nodes[0], "GROUP STATUS"), "The upgrade is open");
+    assert_has(&group.nodes[0].try_ask("GROUP STATUS"), "The upgrade is open");
     group.move_to(RELEASED, &[0, 1, 2]);
 
     group.move_to(OURS, &[0, 1, 2]);
