@@ -153,7 +153,7 @@ impl StreamApplier {
         undoing: Option<&Undoing<'_>>,
     ) -> Result<usize, LinkError> {
         let (node, session) = (&self.node, &mut self.session);
-        session.begin_batch();
+        session.begin_batch(&lookups.commands);
         // The whole batch is refused, so that the data stays at an offset from which the stream can go on.
         if let Some(key) = &lookups.missing_key {
             let mut verdict = Verdict::default();

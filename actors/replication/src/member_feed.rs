@@ -6,11 +6,13 @@
 //! Where replies wait for no quorum, a frame asks for a sync only if somebody waits for one, and otherwise once a second.
 
 use super::LinkError;
+use super::primary_link::TICK;
 use super::replica_link::ReplicaLink;
 use simurgh_cluster::group::{LinkFrame, LinkTerms};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::{core, time};
 use simurgh_log::{LogEvent, Pacer, StreamHead, Wish};
+use simurgh_protocol::config::Config;
 use simurgh_store::news::Topic;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -19,10 +21,17 @@ use std::time::Duration;
 const NOTICE_DELAY: Duration = Duration::from_millis(2);
 /// An idle link carries this many frames in `group-timeout-ms`.
 const HEARTBEATS: u32 = 10;
+const IDLE_REST_MAX: Duration = Duration::from_secs(1);
 /// Writes that nobody waits for are committed after about this time.
 const COMMIT_DELAY_NS: u64 = 1_000_000_000;
 /// The frame after one of this size does not wait to gather more.
 const FULL_FRAME_BYTES: usize = 32 << 10;
+
+/// How long the timers at both ends of an idle link rest. The next heartbeat comes first, and does their work.
+pub(super) fn idle_rest(config: &Config) -> Duration {
+    let rest = Duration::from_millis(config.group_timeout_ms) / HEARTBEATS * 5 / 2;
+    rest.clamp(TICK, IDLE_REST_MAX)
+}
 
 /// What a member has been sent, and has answered.
 #[derive(Debug, Default)]
@@ -84,6 +93,7 @@ impl ReplicaLink<'_> {
     pub(super) async fn feed_member(&mut self, claim: MemberClaim) -> Result<(), LinkError> {
         let (node, core, mut bytes) = (self.node, self.client.core(), Vec::new());
         let heartbeat = Duration::from_millis(node.configuration().current().config.group_timeout_ms) / HEARTBEATS;
+        let rest = idle_rest(&node.configuration().current().config);
         let mut head = node.store().log().stream().marked_head;
         let (mut sent, mut hurried_offset, mut patience, mut pacer) = (head, 0, heartbeat, Pacer::default());
         self.feed.first_offset = head.map(|head| head.offset);
@@ -114,6 +124,9 @@ impl ReplicaLink<'_> {
                 heartbeat
             };
             let due = time::timeout(patience, self.poll_with(|link, cx| link.poll_due(cx, &mut bytes))).await;
+            if due.is_err() && patience == heartbeat {
+                self.tick_now(rest)?;
+            }
             head = due.unwrap_or(Ok(Ok(None)))??;
         }
     }

@@ -5,7 +5,8 @@
 
 use super::apply::StreamApplier;
 use super::history::{self, check_epoch};
-use super::primary_link::{Applied, Detour, PrimaryLink, TICK};
+use super::member_feed::idle_rest;
+use super::primary_link::{Applied, Detour, PrimaryLink};
 use super::rewind::Rewound;
 use super::{CORE, LinkError};
 use crate::role::news::LinkHealth;
@@ -91,6 +92,7 @@ impl PrimaryLink<'_> {
             (CommandSplitter::default(), LinkReader::default(), MemberProgress::default());
         reader.strip(&mut self.input, 0);
         let mut knows_terms = false;
+        let rest = idle_rest(&self.node.configuration().current().config);
         loop {
             if reader.has_begun && !std::mem::replace(&mut knows_terms, true) {
                 store.log().tell_stream(StreamEvent::TimesExpected(reader.newest.terms.tells_time));
@@ -134,7 +136,7 @@ impl PrimaryLink<'_> {
                     store.news().until(Topic::State, || store.log().status().stage.is_as_promised()).await;
                 }
             };
-            unless(has_more_to_tell, self.receive(TICK)).await.transpose()?;
+            unless(has_more_to_tell, self.receive(rest)).await.transpose()?;
             reader.strip(&mut self.input, from);
         }
     }

@@ -334,15 +334,21 @@ impl ReplicaLink<'_> {
             }
             self.read_reports(cx)?;
             while self.tick.as_mut().poll(cx).is_ready() {
-                self.tick = Box::pin(time::sleep(TICK));
-                self.check_timeout()?;
-                self.check_ticket()?;
-                self.check_limits()?;
-                self.pace.check_stall(self.writing_since_ns);
+                self.tick_now(TICK)?;
             }
             poll(self, cx).map(Ok)
         })
         .await
+    }
+
+    /// Makes the link's regular checks. The next ones follow after `rest`.
+    pub fn tick_now(&mut self, rest: Duration) -> Result<(), LinkError> {
+        self.tick = Box::pin(time::sleep(rest));
+        self.check_timeout()?;
+        self.check_ticket()?;
+        self.check_limits()?;
+        self.pace.check_stall(self.writing_since_ns);
+        Ok(())
     }
 
     fn read_reports(&mut self, cx: &mut Context<'_>) -> Result<(), LinkError> {

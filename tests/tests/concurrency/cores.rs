@@ -218,11 +218,20 @@ fn a_lone_cluster_node_sleeps_and_still_takes_writes_and_new_nodes() {
         wait_until_asleep(&node.server, &["group-0", "log-0"]);
     }
     assert_eq!(a.ask("SET k 1"), "OK");
-    assert_eq!(b.ask(&format!("CLUSTER MEET 127.0.0.1 {} {}", a.server.address.port(), a.group_port)), "OK");
-    assert_eq!(b.ask(&format!("CLUSTER REPLICATE {}", a.ask("CLUSTER MYID"))), "OK");
+    b.meet(&a);
+    b.replicate(&a);
     wait_until_whole(&[&a, &b]);
     // Only the heartbeats go on in an idle group.
     for node in [&a, &b] {
         wait_until_asleep(&node.server, &["listen-", "log-0"]);
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_pings_of_a_primary_leave_the_timer_of_an_idle_member_asleep() {
+    use crate::group::nodes::three;
+    // A timer that a PING wakes would stay awake until the next one.
+    let [_a, b, _c] = three("--repl-ping-replica-period 1 --threads 1");
+    wait_until_asleep(&b.server, &["listen-"]);
 }

@@ -210,12 +210,18 @@ fn stand_still(node: &Node, until_ns: u64) {
 
 impl Client {
     /// Begins a batch. All its requests see the same configuration.
+    #[inline]
     pub fn begin_batch(&mut self) {
+        self.begin_quiet_batch();
+        self.node.store.idleness().note_work();
+    }
+
+    /// The same for a batch that gives the timers no work, so that they may sleep on.
+    pub(crate) fn begin_quiet_batch(&mut self) {
         let still_until_ns = self.node.debug.sleeps_until_ns.load(Relaxed);
         if still_until_ns > 0 {
             stand_still(&self.node, still_until_ns);
         }
-        self.node.store.idleness().note_work();
         self.node.store.pause().check_lease();
         self.session.refresh();
         self.batch.now_us = time::wall_us();

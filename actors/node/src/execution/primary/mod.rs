@@ -56,9 +56,15 @@ impl PrimarySession {
         prefetch(&self.client.session, hashes, held);
     }
 
-    /// No shard is held yet.
-    pub fn begin_batch(&mut self) {
-        self.client.begin_batch();
+    /// No shard is held yet. A primary's regular PING leaves an idle node asleep.
+    pub fn begin_batch(&mut self, commands: &[CommandLookup]) {
+        let is_ping =
+            |lookup: &CommandLookup| lookup.found.command() == Some(Command::Connection(ConnectionCommand::Ping));
+        if commands.iter().all(is_ping) {
+            self.client.begin_quiet_batch();
+        } else {
+            self.client.begin_batch();
+        }
         self.client.session.follow_slot_stats();
         make_room(&self.client.node, &self.client.session.live);
     }
