@@ -245,6 +245,80 @@ fn module_graph(root: &str) -> BTreeMap<String, BTreeSet<String>> {
     uses
 }
 
+/// The state of each actor, with its file below `actors`. The log writer's is its host's, because its own crate knows no store.
+const ACTORS: [(&str, &str); 6] = [
+    ("store/src/log_host.rs", "Host"),
+    ("store/src/persistence/snapshotter/mod.rs", "Snapshotter"),
+    ("store/src/persistence/engine/checkpointer/mod.rs", "Checkpointer"),
+    ("search/src/indexer/mod.rs", "Indexer"),
+    ("replication/src/role/mod.rs", "RoleActor"),
+    ("group/src/actor.rs", "GroupActor"),
+];
+
+/// The folders below `actors` whose types may be part of an actor, from the top down.
+const ACTOR_FLOORS: [&str; 5] = ["search/", "group/", "replication/", "node/", "store/"];
+
+/// A struct, an enum or an alias.
+struct Definition {
+    /// Below `actors`.
+    file: String,
+    name: String,
+    /// The words of its fields.
+    parts: Vec<String>,
+}
+
+#[test]
+fn no_actor_holds_the_store_or_the_node() {
+    let all = definitions();
+    let path_from = |(file, name): (&str, &str)| {
+        let actor = all.iter().find(|it| it.file == file && it.name == name);
+        path_to_whole(&all, actor.unwrap_or_else(|| panic!("{file} has no {name}")), &mut BTreeSet::new())
+    };
+    assert_eq!(path_from(("group/src/bus.rs", "Bus")).as_deref(), Some("Bus > Node"), "the rule sees what it forbids");
+    let complaints: Vec<String> = ACTORS.into_iter().filter_map(path_from).collect();
+    complain("give these actors only the handles that they need", &complaints);
+}
+
+fn definitions() -> Vec<Definition> {
+    let mut all = Vec::new();
+    for (path, text) in sources() {
+        let is_on_floor = |file: &&str| ACTOR_FLOORS.iter().any(|floor| file.starts_with(floor));
+        let Some(file) = path.strip_prefix("actors/").filter(is_on_floor) else { continue };
+        for item in parse(&path, &text).items {
+            let (name, fields) = match item {
+                syn::Item::Struct(item) => (item.ident, item.fields.to_token_stream()),
+                syn::Item::Enum(item) => {
+                    (item.ident, item.variants.iter().map(|variant| variant.fields.to_token_stream()).collect())
+                }
+                syn::Item::Type(item) => (item.ident, item.ty.to_token_stream()),
+                _ => continue,
+            };
+            all.push(Definition { file: file.to_owned(), name: name.to_string(), parts: words(fields) });
+        }
+    }
+    all
+}
+
+/// What `name` may mean in `file`: a type of that file, or else any of the nearest floor that has one.
+fn meanings<'a>(all: &'a [Definition], file: &str, name: &str) -> Vec<&'a Definition> {
+    let floors = ACTOR_FLOORS.into_iter().skip_while(|floor| !file.starts_with(floor));
+    let within = |place: &str| all.iter().filter(|it| it.name == name && it.file.starts_with(place)).collect();
+    std::iter::once(file).chain(floors).map(within).find(|found: &Vec<_>| !found.is_empty()).unwrap_or_default()
+}
+
+/// The types by which `from` leads to a `Store` or a `Node`.
+fn path_to_whole<'a>(all: &'a [Definition], from: &'a Definition, seen: &mut BTreeSet<[&'a str; 2]>) -> Option<String> {
+    if ["Store", "Node"].contains(&from.name.as_str()) {
+        return Some(from.name.clone());
+    }
+    if !seen.insert([&from.file, &from.name]) {
+        return None;
+    }
+    let mut parts = from.parts.iter().flat_map(|part| meanings(all, &from.file, part));
+    let rest = parts.find_map(|part| path_to_whole(all, part, seen))?;
+    Some(format!("{} > {rest}", from.name))
+}
+
 #[test]
 fn pure_floors_reach_no_world() {
     let mut complaints = Vec::new();
