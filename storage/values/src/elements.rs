@@ -1,12 +1,10 @@
-//! How a snapshot writes one element of a large hash, set or sorted set.
+//! How a snapshot writes one element of a large hash or sorted set.
 
 use crate::codec::length::write_length;
 use crate::codec::string::Sink;
 use crate::handover::{ElementFormat, SnapshotElement};
 use crate::hash::HashRow;
-use crate::tables::member::{Field, FieldRef, Member};
-use crate::tables::scored::{Scored, ScoredRef};
-use simurgh_protocol::number::format_f64;
+use crate::tables::field::{Field, FieldRef};
 
 /// Valkey's expiry of a field that has none.
 pub const NEVER: i64 = -1;
@@ -48,38 +46,7 @@ pub fn write_valkey_row(out: &mut Sink<'_>, row: HashRow<'_>) {
     out.extend_from_slice(&expires_at.to_le_bytes());
 }
 
-impl SnapshotElement for Member {
-    const COMMAND: &'static [u8] = b"SADD";
-
-    fn save(member: &[u8], _form: &ElementFormat, out: &mut Sink<'_>) {
-        out.string(member);
-    }
-
-    fn words(member: &[u8], with: &mut dyn FnMut(&[u8])) {
-        with(member);
-    }
-}
-
-impl SnapshotElement for Scored {
-    const COMMAND: &'static [u8] = b"ZADD";
-
-    fn save(found: ScoredRef<'_>, _form: &ElementFormat, out: &mut Sink<'_>) {
-        write_member(out, found.member(), found.score());
-    }
-
-    fn words(found: ScoredRef<'_>, with: &mut dyn FnMut(&[u8])) {
-        with(format_f64(found.score()).as_bytes());
-        with(found.member());
-    }
-
-    fn is_passed(found: ScoredRef<'_>, form: &ElementFormat) -> bool {
-        match &form.passed {
-            Some((score, member)) => found.score() > *score || (found.score() == *score && found.member() >= &**member),
-            None => false,
-        }
-    }
-}
-
+/// A member of a sorted set.
 pub fn write_member(out: &mut Sink<'_>, member: &[u8], score: f64) {
     out.string(member);
     out.extend_from_slice(&score.to_le_bytes());

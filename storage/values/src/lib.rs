@@ -14,6 +14,7 @@ pub mod entry;
 pub mod extension;
 pub mod handover;
 pub mod hash;
+pub mod leaves;
 pub mod list;
 pub mod packed;
 pub mod paged;

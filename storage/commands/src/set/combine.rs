@@ -10,12 +10,10 @@ use crate::sorted_set::{Aggregate, CombineOperation, CombineSource};
 use simurgh_keyspace::cold::LoadError;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_values::leaves::HashedMembers;
 use simurgh_values::packed::listpack::Item;
 use simurgh_values::primitives::key_hash::KeyHasher;
-use simurgh_values::set::probe::Probe;
 use simurgh_values::set::{Set, SetShape};
-use simurgh_values::tables::dict::Dict;
-use simurgh_values::tables::member::Member;
 use std::cmp::Reverse;
 
 /// A union of at most this many sets asks each member of the sets before it; of more, the members seen are gathered.
@@ -71,12 +69,10 @@ pub(super) fn by_size<'s>(sets: &[Option<&'s Set>]) -> Option<Vec<&'s Set>> {
 fn intersect(sets: &[Option<&Set>], with: &mut With<'_>) {
     let Some(sets) = by_size(sets) else { return };
     let [smallest, others @ ..] = &sets[..] else { return };
-    for item in smallest.iter() {
-        let mut probe = Probe::new(item);
-        if others.iter().all(|set| probe.is_in(set)) && !with(item) {
-            return;
-        }
-    }
+    smallest
+        .iter()
+        .filter(|member| others.iter().all(|set| set.has(*member)))
+        .all(|member| member.with_item(&mut *with));
 }
 
 /// The members of any set.
@@ -92,17 +88,14 @@ fn unite(sets: &[Option<&Set>], hasher: &KeyHasher, with: &mut With<'_>) {
     }
     // The largest first: its members are asked of no other.
     sets.sort_by_cached_key(|set| Reverse(set.len()));
-    let mut seen = (sets.len() > ASKED_MAX).then(|| Dict::<Member>::new(hasher));
+    let mut seen = (sets.len() > ASKED_MAX).then(|| HashedMembers::new(hasher));
     for (index, set) in sets.iter().enumerate() {
-        for item in set.iter() {
+        for member in set.iter() {
             let is_new = match &mut seen {
-                Some(seen) => item.with_text(|text| seen.insert_with(text, || Member::new(text))),
-                None => {
-                    let mut probe = Probe::new(item);
-                    !sets[..index].iter().any(|before| probe.is_in(before))
-                }
+                Some(seen) => member.with_item(|item| seen.insert(item)),
+                None => !sets[..index].iter().any(|before| before.has(member)),
             };
-            if is_new && !with(item) {
+            if is_new && !member.with_item(&mut *with) {
                 return;
             }
         }
@@ -129,19 +122,14 @@ fn subtract(sets: &[Option<&Set>], hasher: &KeyHasher, with: &mut With<'_>) {
         // A member that is in another set is likelier to be in a large one.
         others.sort_by_cached_key(|set| Reverse(set.len()));
     } else {
-        let mut table = Dict::new(hasher);
-        for item in others.iter().flat_map(|set| set.iter()) {
-            item.with_text(|text| table.insert_with(text, || Member::new(text)));
+        let mut table = HashedMembers::new(hasher);
+        for member in others.iter().flat_map(|set| set.iter()) {
+            member.with_item(|item| table.insert(item));
         }
         gathered = Set::of_table(table);
         others = vec![&gathered];
     }
-    for item in first.iter() {
-        let mut probe = Probe::new(item);
-        if !others.iter().any(|set| probe.is_in(set)) && !with(item) {
-            return;
-        }
-    }
+    first.iter().filter(|member| !others.iter().any(|set| set.has(*member))).all(|member| member.with_item(&mut *with));
 }
 
 /// Replies with all members of the result.

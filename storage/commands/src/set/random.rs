@@ -15,12 +15,9 @@ use simurgh_values::packed::listpack::{Item, Listpack};
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::primitives::random::Random;
 use simurgh_values::set::{Set, SetLimits, SetShape, SetShapeMut};
-use std::collections::BTreeSet;
 
 /// An SPOP that leaves at most one member for this many popped extracts the remaining ones instead.
 const LEFT_SHARE: usize = 5;
-/// From 1/POPPED_SHARE of the members on, SPOP picks in one pass, which misses the cache less than repeated draws.
-const POPPED_SHARE: usize = 16;
 /// Members that one logged SREM names at most.
 const LOGGED_AT_ONCE: usize = 1024;
 
@@ -75,22 +72,9 @@ fn pick(set: &Set, count: usize, random: &mut Random, reply: &mut Reply) {
     let length = set.len();
     let count = count.min(length);
     reply.array(count);
-    if let SetShape::Table(table) = set.shape()
-        && count < length / DRAWN_SHARE
-    {
-        let mut drawn = BTreeSet::new();
-        table.draw(count, random, |member| {
-            let is_new = drawn.insert(member.as_ptr());
-            if is_new {
-                reply.bulk(member);
-            }
-            is_new
-        });
-        return;
-    }
-    if set.pages().is_some() && count < length / DRAWN_SHARE {
-        let members = different_ranks(count, length, random).into_iter().filter_map(|rank| set.paged_member(rank));
-        return members.for_each(|member| reply.bulk(member));
+    if matches!(set.shape(), SetShape::Table(_) | SetShape::Paged(_)) && count < length / DRAWN_SHARE {
+        let members = different_ranks(count, length, random).into_iter().filter_map(|rank| set.nth(rank));
+        return members.for_each(|member| member.write_to(reply));
     }
     let mut chosen = Choice { left: length, wanted: count };
     set.iter().filter(|_| chosen.takes(random)).for_each(|item| item.write_to(reply));
@@ -181,16 +165,6 @@ fn take_several(set: &mut Set, count: usize, limits: &SetLimits<'_>, random: &mu
         return Set::of_listpack(take_of_list(list, count, random));
     }
     let few_stay = left.saturating_mul(LEFT_SHARE) <= count;
-    if let SetShapeMut::Table(table) = set.shape_mut()
-        && !few_stay
-        && count > table.len() / POPPED_SHARE
-        && limits.force_table(count)
-    {
-        let mut chosen = Choice { left: table.len(), wanted: count };
-        let taken = table.copy_where(|_| chosen.takes(random));
-        taken.iter().for_each(|member| drop(table.remove(member)));
-        return Set::of_table(taken);
-    }
     let mut out = match set.shape() {
         SetShape::Ints(_) => Set::default(),
         SetShape::Packed(_) | SetShape::Table(_) | SetShape::Paged(_) => Set::of_listpack(Listpack::new()),

@@ -1,6 +1,6 @@
 //! SSCAN: incremental iteration over a set.
 //!
-//! A packed set is returned in one call, as in Redis; a table in steps with the guarantee of `dict.rs`.
+//! A packed set is returned in one call, as in Redis; a table in steps with the guarantee of `leaves/hash_order.rs`.
 
 use crate::context::Context;
 use crate::scan::found::ScanResults;
@@ -30,7 +30,7 @@ pub fn sscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 /// Walks on from `cursor` until enough members were seen; the next cursor.
 fn walk(set: &Set, cursor: u64, options: &ScanOptions, found: &mut ScanResults) -> u64 {
     found.walk(cursor, options, |found, cursor| {
-        set.scan(cursor, |member| {
+        set.scan(cursor, usize::try_from(options.count).unwrap_or(usize::MAX), |member| {
             found.meet(&Item::Bytes(member), options, |reply| {
                 reply.bulk(member);
                 1

@@ -14,8 +14,7 @@ use simurgh_keyspace::cold::LoadError;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::collection::Collection;
-use simurgh_values::packed::listpack::{Item, Listpack};
-use simurgh_values::set::probe::Probe;
+use simurgh_values::packed::listpack::Listpack;
 use simurgh_values::set::{Set, SetLimits, SetShape};
 
 type Build = fn(&[Option<&Set>], Option<&Pass<'_>>, &SetLimits<'_>) -> Result<Set, LoadError>;
@@ -36,32 +35,9 @@ fn store(cx: &mut Context<'_>, args: &Args<'_>, build: Build, event: &'static st
     Ok(())
 }
 
-/// The members of `source` that `keep` accepts, if `source` is a large table. Copying its layout saves the splits of a new table.
-fn filter_large(source: &Set, limits: &SetLimits<'_>, keep: impl Fn(Probe<'_>) -> bool) -> Option<Set> {
-    let SetShape::Table(table) = source.shape() else { return None };
-    if !limits.force_table(table.len()) {
-        return None;
-    }
-    let kept = table.copy_where(|member| keep(Probe::new(Item::Bytes(member))));
-    if limits.force_table(kept.len()) && kept.len() >= table.len() / 8 {
-        return Some(Set::of_table(kept));
-    }
-    // A small result gets the representation and layout that suit its own size.
-    let mut result = Set::default();
-    for member in kept.iter() {
-        result.insert(Item::Bytes(member), limits);
-    }
-    Some(result)
-}
-
 fn intersection(sets: &[Option<&Set>], pass: Option<&Pass<'_>>, limits: &SetLimits<'_>) -> Result<Set, LoadError> {
     let ordered = by_size(sets).unwrap_or_default();
-    let [smallest, others @ ..] = &ordered[..] else { return Ok(Set::default()) };
-    if pass.is_none()
-        && let Some(result) = filter_large(smallest, limits, |mut probe| others.iter().all(|set| probe.is_in(set)))
-    {
-        return Ok(result);
-    }
+    let Some(smallest) = ordered.first() else { return Ok(Set::default()) };
     let mut result = if smallest.as_listpack().is_some() { Set::of_listpack(Listpack::new()) } else { Set::default() };
     combine(CombineOperation::Intersection, sets, pass, limits.hasher, &mut |item| {
         result.insert(item, limits);
@@ -73,11 +49,12 @@ fn intersection(sets: &[Option<&Set>], pass: Option<&Pass<'_>>, limits: &SetLimi
 
 fn union(sets: &[Option<&Set>], _: Option<&Pass<'_>>, limits: &SetLimits<'_>) -> Result<Set, LoadError> {
     let Some(largest) = sets.iter().flatten().max_by_key(|set| set.len()) else { return Ok(Set::default()) };
-    let mut result = filter_large(largest, limits, |_| true).unwrap_or_default();
-    let has_largest = !result.is_empty();
+    // Copying a table's leaves saves adding its members one by one.
+    let has_largest = matches!(largest.shape(), SetShape::Table(_)) && limits.force_table(largest.len());
+    let mut result = if has_largest { Set::clone(largest) } else { Set::default() };
     let others = sets.iter().flatten().filter(|set| !(has_largest && std::ptr::eq(**set, *largest)));
-    for item in others.flat_map(|set| set.iter()) {
-        result.insert(item, limits);
+    for member in others.flat_map(|set| set.iter()) {
+        member.with_item(|item| result.insert(item, limits));
     }
     Ok(result)
 }
@@ -86,13 +63,7 @@ fn difference(sets: &[Option<&Set>], pass: Option<&Pass<'_>>, limits: &SetLimits
     let mut result = Set::default();
     let [Some(first), others @ ..] = sets else { return Ok(result) };
     if pass.is_some() || is_asking_cheaper(sets) {
-        let others: Vec<&Set> = others.iter().flatten().copied().collect();
-        if others.iter().any(|other| std::ptr::eq(*other, *first)) {
-            return Ok(result);
-        }
-        if pass.is_none()
-            && let Some(result) = filter_large(first, limits, |mut probe| !others.iter().any(|set| probe.is_in(set)))
-        {
+        if others.iter().flatten().any(|other| std::ptr::eq(*other, *first)) {
             return Ok(result);
         }
         combine(CombineOperation::Difference, sets, pass, limits.hasher, &mut |item| {
@@ -101,11 +72,11 @@ fn difference(sets: &[Option<&Set>], pass: Option<&Pass<'_>>, limits: &SetLimits
         })?;
         return Ok(result);
     }
-    for item in first.iter() {
-        result.insert(item, limits);
+    for member in first.iter() {
+        member.with_item(|item| result.insert(item, limits));
     }
-    for item in others.iter().flatten().flat_map(|set| set.iter()) {
-        result.remove(&item);
+    for member in others.iter().flatten().flat_map(|set| set.iter()) {
+        member.with_item(|item| result.remove(&item));
         if result.is_empty() {
             break;
         }

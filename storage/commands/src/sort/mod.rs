@@ -105,11 +105,14 @@ fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &SortOptions<'_>) -> Resul
 /// Copies the elements of these ranks in the collection's own order.
 fn elements(collection: &Collection, ranks: Range<usize>) -> Vec<Vec<u8>> {
     let mut copies = Vec::with_capacity(ranks.len());
-    let mut copy = |item: Item<'_>| copies.push(item.to_vec());
     match collection {
-        Collection::List(list) => list.for_each_from(ranks.start, ListEnd::Back, ranks.len(), copy),
-        Collection::SortedSet(set) => set.members(ranks).for_each(|(member, _)| copy(member)),
-        Collection::Set(set) => set.iter().skip(ranks.start).take(ranks.len()).for_each(copy),
+        Collection::List(list) => {
+            list.for_each_from(ranks.start, ListEnd::Back, ranks.len(), |item| copies.push(item.to_vec()))
+        }
+        Collection::SortedSet(set) => copies.extend(set.members(ranks).map(|(member, _)| member.to_vec())),
+        Collection::Set(set) => {
+            copies.extend(set.iter().skip(ranks.start).take(ranks.len()).map(|member| member.to_vec()))
+        }
         Collection::Hash(_) | Collection::Stream(_) | Collection::Extension(_) => {}
     }
     copies

@@ -15,21 +15,18 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::number::format_f64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::collection::Collection;
-use simurgh_values::packed::listpack::Item;
+use simurgh_values::leaves::Member;
 use simurgh_values::set::Set;
 use simurgh_values::sorted_set::SortedSet;
-use simurgh_values::sorted_set::probe::ScoreProbe;
 use std::borrow::Cow;
 use std::cmp::Ordering;
-use std::collections::VecDeque;
 
 /// Members and scores that one ZADD of the log holds at most.
 const LOGGED_AT_ONCE: usize = 1024;
 /// A union collects so many members before it looks for equal ones.
 const UNMERGED_MAX: usize = 1 << 16;
-const PROBED_TOGETHER: usize = 16;
 
-/// A member of a result with its score. The text is borrowed, unless it is an integer of a packed source.
+/// A member of a result with its score. The text is borrowed, if its source keeps it as plain text.
 pub(crate) type CombinedMember<'a> = (Cow<'a, [u8]>, f64);
 
 /// Where members come from.
@@ -60,7 +57,7 @@ impl<'a> CombineSource<'a> {
         }
     }
 
-    pub(super) fn members(self) -> Box<dyn Iterator<Item = (Item<'a>, f64)> + 'a> {
+    pub(super) fn members(self) -> Box<dyn Iterator<Item = (Member<'a>, f64)> + 'a> {
         match self {
             Self::Absent => Box::new(std::iter::empty()),
             Self::Sorted(set) => Box::new(set.members(0..set.len())),
@@ -68,32 +65,19 @@ impl<'a> CombineSource<'a> {
         }
     }
 
-    /// The members, ready to be looked up in `next` and further sources. They are hashed and prefetched in batches.
-    fn probes(self, next: Option<Self>) -> impl Iterator<Item = (ScoreProbe<'a>, f64)> + use<'a> {
-        let next_set = if let Some(Self::Sorted(set)) = next { Some(set) } else { None };
-        let mut probes = self.members().map(move |(member, score)| (ScoreProbe::new(member, next_set), score));
-        let mut batch = VecDeque::with_capacity(PROBED_TOGETHER);
-        std::iter::from_fn(move || {
-            if batch.is_empty() {
-                batch.extend(probes.by_ref().take(PROBED_TOGETHER));
-            }
-            batch.pop_front()
-        })
-    }
-
-    pub(super) fn score_of(self, probe: &ScoreProbe<'_>) -> Option<f64> {
+    pub(super) fn score_of(self, member: Member<'_>) -> Option<f64> {
         match self {
             Self::Absent => None,
-            Self::Sorted(set) => probe.score_in(set),
-            Self::Plain(set) => set.contains(&probe.member).then_some(1.0),
+            Self::Sorted(set) => member.with_text(|text| set.score_of(text)),
+            Self::Plain(set) => set.has(member).then_some(1.0),
         }
     }
 }
 
-pub(crate) fn text<'a>(member: Item<'a>) -> Cow<'a, [u8]> {
+pub(crate) fn text<'a>(member: Member<'a>) -> Cow<'a, [u8]> {
     match member {
-        Item::Int(_) => Cow::Owned(member.to_vec()),
-        Item::Bytes(bytes) => Cow::Borrowed(bytes),
+        Member::Int(_) | Member::Uuid(_) | Member::Long(_) => Cow::Owned(member.to_vec()),
+        Member::Bytes(bytes) => Cow::Borrowed(bytes),
     }
 }
 
@@ -172,21 +156,21 @@ fn merge_equal(all: &mut Vec<CombinedMember<'_>>, aggregate: Aggregate) {
 fn intersection<'a, 's>(
     sources: &'s [(CombineSource<'a>, f64)],
     aggregate: Aggregate,
-) -> impl Iterator<Item = (Item<'a>, f64)> + use<'a, 's> {
+) -> impl Iterator<Item = (Member<'a>, f64)> + use<'a, 's> {
     let (smallest, others) = sources.split_first().expect("a command has a key");
-    smallest.0.probes(others.first().map(|(source, _)| *source)).filter_map(move |(probe, score)| {
+    smallest.0.members().filter_map(move |(member, score)| {
         let mut joined = aggregate.weigh(score, smallest.1);
         for (source, weight) in others {
-            joined = aggregate.join(joined, aggregate.weigh_further(source.score_of(&probe)?, *weight));
+            joined = aggregate.join(joined, aggregate.weigh_further(source.score_of(member)?, *weight));
         }
-        Some((probe.member, joined))
+        Some((member, joined))
     })
 }
 
 fn difference<'a>(sources: &[CombineSource<'a>]) -> Vec<CombinedMember<'a>> {
     let (first, others) = sources.split_first().expect("a command has a key");
-    let is_left = |(probe, _): &(ScoreProbe<'_>, f64)| !others.iter().any(|other| other.score_of(probe).is_some());
-    first.probes(others.first().copied()).filter(is_left).map(|(probe, score)| (text(probe.member), score)).collect()
+    let is_left = |(member, _): &(Member<'_>, f64)| !others.iter().any(|other| other.score_of(*member).is_some());
+    first.members().filter(is_left).map(|(member, score)| (text(member), score)).collect()
 }
 
 /// Reads keys and options and calls `with` with the sources.
@@ -213,7 +197,7 @@ fn answer(cx: &mut Context<'_>, args: &Args<'_>, operation: CombineOperation, na
     let allowed = AllowedOptions { weights: operation != CombineOperation::Difference, scores: true, limit: false };
     with_sources(cx, args, (name, 1), allowed, |cx, sources, options, pass| {
         let result = operation.combine(sources, options, pass)?;
-        let members = result.iter().map(|(member, score)| (Item::Bytes(member), *score));
+        let members = result.iter().map(|(member, score)| (Member::Bytes(member), *score));
         reply_members(cx.reply, members, options.with_scores);
         Ok(())
     })

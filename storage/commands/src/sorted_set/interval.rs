@@ -3,7 +3,7 @@
 use simurgh_protocol::CommandError;
 use simurgh_protocol::number::parse_f64_of_any_size;
 use simurgh_protocol::number::parse_i64;
-use simurgh_values::packed::listpack::Item;
+use simurgh_values::leaves::Member;
 use simurgh_values::sorted_set::SortedSet;
 use std::ops::Range;
 
@@ -185,8 +185,8 @@ fn ranks_of_members(set: &SortedSet, low: MemberBound<'_>, high: MemberBound<'_>
     let Some(list) = set.as_listpack() else { return ranks_in_tree(set, low, high) };
     let len = list.len() / 2;
     let mut ends = (set.members(0..1), set.members(len.saturating_sub(1)..len));
-    let admits_from = |(member, _): (Item<'_>, f64)| member.with_text(|member| low.admits_from(member));
-    let admits_to = |(member, _): (Item<'_>, f64)| member.with_text(|member| high.admits_to(member));
+    let admits_from = |(member, _): (Member<'_>, f64)| member.with_text(|member| low.admits_from(member));
+    let admits_to = |(member, _): (Member<'_>, f64)| member.with_text(|member| high.admits_to(member));
     if !ends.0.next().is_some_and(admits_to) || !ends.1.next().is_some_and(admits_from) {
         return 0..0;
     }

@@ -7,9 +7,8 @@ use super::combine::{CombineOperation, CombineSource, CombinedMember};
 use super::query::Aggregate;
 use crate::pass::Pass;
 use simurgh_keyspace::cold::LoadError;
-use simurgh_values::packed::listpack::Item;
+use simurgh_values::leaves::Member;
 use simurgh_values::paged::{ElementType, PageReader, PageTree, TakeElement};
-use simurgh_values::sorted_set::probe::ScoreProbe;
 use std::borrow::Cow;
 
 impl<'a> CombineSource<'a> {
@@ -97,7 +96,7 @@ impl CombineOperation {
                 let found = match reader {
                     Some(_) if other.is_same_tree(*first) => Some(score),
                     Some(reader) => reader.score_of(member)?,
-                    None => other.score_of(&ScoreProbe::new(Item::Bytes(member), None)),
+                    None => other.score_of(Member::Bytes(member)),
                 };
                 match (found, is_difference) {
                     (Some(found), false) => joined = aggregate.join(joined, aggregate.weigh_further(found, *weight)),

@@ -41,11 +41,11 @@ pub use scan::zscan;
 
 use crate::context::Context;
 use simurgh_protocol::Reply;
-use simurgh_values::packed::listpack::Item;
+use simurgh_values::leaves::Member;
 use simurgh_values::sorted_set::SortedSetLimits;
 
 /// Writes members, with their scores or without: in RESP3 in pairs, in RESP2 one after the other.
-fn reply_members<'a>(reply: &mut Reply, members: impl ExactSizeIterator<Item = (Item<'a>, f64)>, with_scores: bool) {
+fn reply_members<'a>(reply: &mut Reply, members: impl ExactSizeIterator<Item = (Member<'a>, f64)>, with_scores: bool) {
     if !with_scores {
         reply.array(members.len());
         for (member, _) in members {

@@ -81,7 +81,7 @@ impl PopReplyShape {
     fn reply<'a>(
         self,
         reply: &mut Reply,
-        members: impl ExactSizeIterator<Item = (simurgh_values::packed::listpack::Item<'a>, f64)>,
+        members: impl ExactSizeIterator<Item = (simurgh_values::leaves::Member<'a>, f64)>,
     ) {
         match self {
             Self::Several => return reply_members(reply, members, true),

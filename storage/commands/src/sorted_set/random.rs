@@ -4,8 +4,7 @@ use super::reply_members;
 use crate::context::Context;
 use crate::pick::{REPEATED_MAX, different_ranks, parse_count_with};
 use simurgh_protocol::{Args, CommandError};
-use simurgh_values::packed::listpack::Item;
-use simurgh_values::packed::packed_or::PackedForm;
+use simurgh_values::leaves::Member;
 use simurgh_values::primitives::random::Random;
 use simurgh_values::sorted_set::SortedSet;
 
@@ -39,22 +38,13 @@ pub fn zrandmember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
         reply_members(reply, set.members(0..len), with_scores);
     } else {
         let ranks = different_ranks(wanted, len, &mut random);
-        reply_members(reply, members_at(&set, &ranks).into_iter(), with_scores);
+        let pick = |rank| member_at(&set, rank).expect("a rank below the length");
+        reply_members(reply, ranks.into_iter().map(pick), with_scores);
     }
     Ok(())
 }
 
-/// The members of ranks below the length, with their scores.
-fn members_at<'a>(set: &'a SortedSet, ranks: &[usize]) -> Vec<(Item<'a>, f64)> {
-    match set.0.get() {
-        PackedForm::Packed(_) | PackedForm::Paged(_) => ranks.iter().filter_map(|rank| member_at(set, *rank)).collect(),
-        PackedForm::Large(set) => {
-            set.at_ranks(ranks).map(|found| (Item::Bytes(found.member()), found.score())).collect()
-        }
-    }
-}
-
 /// The member of a rank, with its score.
-fn member_at(set: &SortedSet, rank: usize) -> Option<(Item<'_>, f64)> {
+fn member_at(set: &SortedSet, rank: usize) -> Option<(Member<'_>, f64)> {
     set.members(rank..rank.saturating_add(1)).next()
 }

@@ -1,7 +1,7 @@
 //! ZSCAN: incremental iteration over a sorted set.
 //!
 //! A packed set is returned in one call, with its scores as they are stored, as in Redis. A large one is returned in steps, with the
-//! guarantee of `dict.rs`. Its scores come with 17 digits, as Redis writes them here and nowhere else.
+//! guarantee of `leaves/hash_order.rs`. Its scores come with 17 digits, as Redis writes them here and nowhere else.
 
 use crate::context::Context;
 use crate::scan::found::ScanResults;

@@ -90,14 +90,7 @@ impl PagedExport {
         };
         let (soonest, is_for_valkey) = (collection.next_field_expiry(), plan.dialect == RdbDialect::Valkey);
         let string = entry.paged_string().map(|string| StringExport::begin(string, key.clone(), out));
-        Some(Self {
-            walk,
-            of,
-            form: ElementFormat { key, soonest, is_for_valkey, passed: None },
-            tail,
-            string,
-            restore,
-        })
+        Some(Self { walk, of, form: ElementFormat { key, soonest, is_for_valkey }, tail, string, restore })
     }
 
     /// Writes leaves until `out` has about `bytes_max`. Returns whether there are more. This may block.

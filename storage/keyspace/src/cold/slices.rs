@@ -69,7 +69,7 @@ impl Database {
             }
             Collection::Set(slice) => {
                 let (mut set, limits) = (Edit::<Set>::new(entry)?, SetLimits::new(packing, hasher));
-                are_new = slice.iter().all(|member| set.insert(member, &limits));
+                are_new = slice.iter().all(|member| member.with_item(|item| set.insert(item, &limits)));
             }
             Collection::SortedSet(slice) => {
                 let (mut set, limits) = (Edit::<SortedSet>::new(entry)?, SortedSetLimits::new(packing, hasher));

@@ -99,11 +99,6 @@ pub trait SnapshotElement: Element {
     fn expires_at(_view: Self::View<'_>) -> Option<i64> {
         None
     }
-
-    /// Whether the visit, which goes by an order of its own, has come past it.
-    fn is_passed(_view: Self::View<'_>, _form: &ElementFormat) -> bool {
-        false
-    }
 }
 
 /// The parameters for encoding elements.
@@ -115,8 +110,6 @@ pub struct ElementFormat {
     pub soonest: Option<i64>,
     /// Expiring fields are written as Valkey reads them.
     pub is_for_valkey: bool,
-    /// The score and member that a visit to a sorted set, from the greatest on, has come to.
-    pub passed: Option<(f64, Box<[u8]>)>,
 }
 
 /// Writes elements; how many.

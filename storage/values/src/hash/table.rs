@@ -12,7 +12,7 @@ use crate::primitives::random::Random;
 use crate::relocation::Relocation;
 use crate::tables::dict::Dict;
 use crate::tables::element::Element;
-use crate::tables::member::{Field, FieldRef};
+use crate::tables::field::{Field, FieldRef};
 use std::collections::BTreeSet;
 
 /// The bytes of an expiry in the index: two words, and the share of a B-tree's slack.

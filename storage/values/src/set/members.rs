@@ -1,11 +1,10 @@
 //! An iterator over the members of a set in any representation.
 
 use super::SetShape;
+use crate::leaves::{HashedIter, Member};
 use crate::packed::intset::Intset;
-use crate::packed::listpack::{self, Item};
+use crate::packed::listpack;
 use crate::paged::{PageRecords, hashed};
-use crate::tables::dict;
-use crate::tables::member::Member;
 
 /// The members of a [`super::Set`], as they lie.
 pub struct Members<'a>(MemberIter<'a>);
@@ -13,7 +12,7 @@ pub struct Members<'a>(MemberIter<'a>);
 enum MemberIter<'a> {
     Ints { set: &'a Intset, index: usize },
     Packed(listpack::ListpackIter<'a>),
-    Table(dict::DictIter<'a, Member>),
+    Table(HashedIter<'a>),
     Paged(Box<PageRecords<'a>>),
 }
 
@@ -29,18 +28,18 @@ impl<'a> Members<'a> {
 }
 
 impl<'a> Iterator for Members<'a> {
-    type Item = Item<'a>;
+    type Item = Member<'a>;
 
     #[inline]
-    fn next(&mut self) -> Option<Item<'a>> {
+    fn next(&mut self) -> Option<Member<'a>> {
         match &mut self.0 {
             MemberIter::Ints { set, index } => {
                 *index += 1;
-                set.get(*index - 1).map(Item::Int)
+                set.get(*index - 1).map(Member::Int)
             }
-            MemberIter::Packed(items) => items.next(),
-            MemberIter::Table(members) => members.next().map(Item::Bytes),
-            MemberIter::Paged(records) => records.next().map(|record| Item::Bytes(hashed::name_in(&record))),
+            MemberIter::Packed(items) => items.next().map(Member::from),
+            MemberIter::Table(members) => members.next(),
+            MemberIter::Paged(records) => records.next().map(|record| Member::Bytes(hashed::name_in(&record))),
         }
     }
 }

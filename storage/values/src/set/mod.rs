@@ -1,7 +1,7 @@
 //! Sets: unordered, unique members.
 //!
 //! Three representations: an intset while all members are integers and few, a listpack while they are few and short, a
-//! hash table beyond. A set converts to the next when it outgrows one (`insert`), and back only where a command builds
+//! table of leaves beyond (`leaves/hashed.rs`). A set converts to the next when it outgrows one (`insert`), and back only where a command builds
 //! a new set, as in Redis. A small set with a long member stays packed, as an outgrown listpack (`packed/listpack/outgrown.rs`).
 //! Packed sets are iterated in stored order. With a storage engine, a large table goes over to pages
 //! (`paged.rs`).
@@ -9,11 +9,11 @@
 pub(crate) mod members;
 pub mod packed;
 mod paged;
-pub mod probe;
 
 pub use members::Members;
 
 use crate::handover::{Handover, Stepwise};
+use crate::leaves::{HashedMembers, Member};
 use crate::packed::intset::Intset;
 use crate::packed::listpack::{Item, Listpack, OUTGROWN_BYTES_MAX};
 use crate::packed::packed_or::{PackedForm, PackedOr};
@@ -21,15 +21,13 @@ use crate::paged::{PageTree, hashed};
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use crate::relocation::Relocation;
-use crate::tables::dict::Dict;
-use crate::tables::member::Member;
 use packed::{PackedSet, PackedSetForm};
 use simurgh_protocol::config::Packing;
 
 /// A value that holds members.
 #[derive(Clone, Debug, Default)]
 #[repr(transparent)]
-pub struct Set(PackedOr<PackedSet, Dict<Member>>);
+pub struct Set(PackedOr<PackedSet, HashedMembers>);
 
 /// A set's representation, to be read.
 #[derive(Debug)]
@@ -39,7 +37,7 @@ pub enum SetShape<'a> {
     /// `listpack`, or `hashtable` if the list is outgrown.
     Packed(&'a Listpack),
     /// `hashtable`.
-    Table(&'a Dict<Member>),
+    Table(&'a HashedMembers),
     /// `hashtable` too.
     Paged(&'a PageTree),
 }
@@ -48,7 +46,7 @@ pub enum SetShape<'a> {
 pub enum SetShapeMut<'a> {
     Ints(&'a mut Intset),
     Packed(&'a mut Listpack),
-    Table(&'a mut Dict<Member>),
+    Table(&'a mut HashedMembers),
     Paged(&'a mut PageTree),
 }
 
@@ -87,10 +85,7 @@ impl Set {
         match self.shape_mut() {
             SetShapeMut::Ints(set) => relocation.renew(set, Intset::as_bytes),
             SetShapeMut::Packed(list) => relocation.renew(list, Listpack::as_bytes),
-            SetShapeMut::Table(table) => {
-                return table
-                    .relocate(position, relocation, |member, relocation| relocation.renew(member, Member::bytes));
-            }
+            SetShapeMut::Table(table) => return table.relocate(position, relocation),
             SetShapeMut::Paged(_) => {}
         }
         0
@@ -110,7 +105,7 @@ impl Set {
 
     /// A set of the elements of a table.
     #[must_use]
-    pub fn of_table(table: Dict<Member>) -> Self {
+    pub fn of_table(table: HashedMembers) -> Self {
         Self(PackedOr::large(Box::new(table)))
     }
 
@@ -122,7 +117,7 @@ impl Set {
         } else if count as u64 <= limits.entries {
             Self::of_listpack(Listpack::new())
         } else {
-            Self::of_table(Dict::new(limits.hasher))
+            Self::of_table(HashedMembers::new(limits.hasher))
         }
     }
 
@@ -148,13 +143,6 @@ impl Set {
             },
             PackedForm::Large(table) => SetShapeMut::Table(table),
             PackedForm::Paged(tree) => SetShapeMut::Paged(tree),
-        }
-    }
-
-    /// Prepares a hash table that is being built for `count` members in all. Packed representations stay as they are.
-    pub fn reserve(&mut self, count: usize) {
-        if let SetShapeMut::Table(table) = self.shape_mut() {
-            table.reserve(count);
         }
     }
 
@@ -203,7 +191,7 @@ impl Set {
         (!list.is_outgrown()).then_some(list)
     }
 
-    /// How many allocations there are, about.
+    /// How many allocations Redis would have, about. So the same sets are freed in the background.
     #[must_use]
     pub fn free_effort(&self) -> usize {
         match self.shape() {
@@ -225,18 +213,24 @@ impl Set {
             return tree
                 .for_each_leaf(|_, leaf| leaf.records().iter().for_each(|record| with(&[hashed::name_in(&record)])));
         }
-        for item in self.iter() {
-            item.with_text(|text| with(&[text]));
+        for member in self.iter() {
+            member.with_text(|text| with(&[text]));
         }
     }
 
-    /// Whether `item` is a member. To ask it of several sets, make a `probe::Probe`.
+    /// Whether a member of another set is one of this set.
+    #[must_use]
+    pub fn has(&self, member: Member<'_>) -> bool {
+        member.with_item(|item| self.contains(&item))
+    }
+
+    /// Whether `item` is a member.
     #[must_use]
     pub fn contains(&self, item: &Item<'_>) -> bool {
         match self.shape() {
             SetShape::Ints(set) => item.to_i64().is_some_and(|number| set.contains(number)),
             SetShape::Packed(list) => item.with_text(|text| list.find(text, 1)).is_some(),
-            SetShape::Table(table) => item.with_text(|text| table.contains(text)),
+            SetShape::Table(table) => table.contains(*item),
             SetShape::Paged(tree) => item.with_text(|text| tree.get_named(text).is_some()),
         }
     }
@@ -270,7 +264,7 @@ impl Set {
                 self.become_table(limits);
                 self.insert(item, limits)
             }
-            SetShapeMut::Table(table) => item.with_text(|text| table.insert_with(text, || Member::new(text))),
+            SetShapeMut::Table(table) => table.insert(item),
             SetShapeMut::Paged(tree) => {
                 item.with_text(|text| tree.get_named(text).is_none() && tree.insert_named(text, b"", None))
             }
@@ -304,25 +298,25 @@ impl Set {
                 list.remove(at);
                 true
             }
-            SetShapeMut::Table(table) => item.with_text(|text| table.remove(text)).is_some(),
+            SetShapeMut::Table(table) => table.remove(*item),
             SetShapeMut::Paged(tree) => item.with_text(|text| tree.remove_named(text)),
         }
     }
 
     /// A member picked at random, each as likely as any other.
     #[must_use]
-    pub fn random(&self, random: &mut Random) -> Option<Item<'_>> {
+    pub fn random(&self, random: &mut Random) -> Option<Member<'_>> {
+        self.nth(random.below(self.len().max(1)))
+    }
+
+    /// The member that has `rank` others before it in the order of [`Set::iter`].
+    #[must_use]
+    pub fn nth(&self, rank: usize) -> Option<Member<'_>> {
         match self.shape() {
-            SetShape::Ints(set) => {
-                (!set.is_empty()).then(|| random.below(set.len())).and_then(|at| set.get(at)).map(Item::Int)
-            }
-            SetShape::Packed(list) => {
-                let count = list.len();
-                let index = (count > 0).then(|| random.below(count))?;
-                list.seek(isize::try_from(index).ok()?).map(|at| list.get(at))
-            }
-            SetShape::Table(table) => table.random(random).map(Item::Bytes),
-            SetShape::Paged(tree) => self.paged_member(random.below(tree.len().max(1))).map(Item::Bytes),
+            SetShape::Ints(set) => set.get(rank).map(Member::Int),
+            SetShape::Packed(list) => list.seek(isize::try_from(rank).ok()?).map(|at| list.get(at).into()),
+            SetShape::Table(table) => table.nth(rank),
+            SetShape::Paged(tree) => tree.nth(rank).map(|record| Member::Bytes(hashed::name_in(&record))),
         }
     }
 
@@ -368,9 +362,9 @@ impl Set {
     }
 
     fn become_table(&mut self, limits: &SetLimits<'_>) {
-        let mut table = Dict::new(limits.hasher);
-        for item in self.iter() {
-            item.with_text(|text| table.insert_with(text, || Member::new(text)));
+        let mut table = HashedMembers::new(limits.hasher);
+        for member in self.iter() {
+            member.with_item(|item| table.insert(item));
         }
         *self = Self::of_table(table);
     }

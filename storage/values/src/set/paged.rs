@@ -31,19 +31,14 @@ impl Set {
         Some(tree)
     }
 
-    /// For pages: the member of this rank.
-    #[must_use]
-    pub fn paged_member(&self, rank: usize) -> Option<&[u8]> {
-        self.pages()?.nth(rank).map(|record| hashed::name_in(&record))
-    }
-
-    /// One step of a scan, which gives all of a packed set at once. Returns the next cursor, or 0 at the end.
-    pub fn scan(&self, cursor: u64, mut with: impl FnMut(&[u8])) -> u64 {
+    /// One step of a scan, which gives all of a packed set at once, and up to about `count` members of a table. Returns
+    /// the next cursor, or 0 at the end.
+    pub fn scan(&self, cursor: u64, count: usize, mut with: impl FnMut(&[u8])) -> u64 {
         match self.shape() {
-            SetShape::Table(table) => table.scan(cursor, with),
+            SetShape::Table(table) => table.scan(cursor, count, with),
             SetShape::Paged(tree) => tree.scan(cursor, |record| with(hashed::name_in(&record))),
             SetShape::Ints(_) | SetShape::Packed(_) => {
-                self.iter().for_each(|item| item.with_text(&mut with));
+                self.iter().for_each(|member| member.with_text(&mut with));
                 0
             }
         }

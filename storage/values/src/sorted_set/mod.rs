@@ -1,8 +1,8 @@
 //! Sorted sets: unique members, each with a score, in the order of their scores (and of their bytes, where scores are
 //! equal).
 //!
-//! Two representations: a listpack while members are few and short, and beyond that a hash table and a counted tree over the same
-//! elements (`scored.rs`). A set that has left the first keeps the second; only where a command builds a new set does it choose
+//! Two representations: a listpack while members are few and short, and beyond that a counted tree of leaves with an index
+//! (`leaves/ranked.rs`). A set that has left the first keeps the second; only where a command builds a new set does it choose
 //! again, as in Redis. A small set with a long member stays packed, as an outgrown listpack (`packed/listpack/outgrown.rs`).
 //! With a storage engine, a large one goes over to pages (`paged.rs`).
 //!
@@ -13,17 +13,16 @@
 pub mod leftovers;
 pub mod packed;
 pub(crate) mod paged;
-pub mod probe;
 #[cfg(test)]
 mod tests;
 
 use crate::handover::{Handover, Stepwise};
+use crate::leaves::{Member, RankedMembers};
 use crate::packed::block::Malformed;
-use crate::packed::listpack::{Item, Listpack, OUTGROWN_BYTES_MAX};
+use crate::packed::listpack::{Listpack, OUTGROWN_BYTES_MAX};
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::primitives::key_hash::KeyHasher;
 use crate::relocation::Relocation;
-use crate::tables::scored::ScoredDict;
 use packed::Pairs;
 use simurgh_protocol::config::Packing;
 use simurgh_protocol::number::format_f64;
@@ -32,7 +31,7 @@ use std::ops::Range;
 /// A value that holds members with scores.
 #[derive(Clone, Debug, Default)]
 #[repr(transparent)]
-pub struct SortedSet(pub PackedOr<Listpack, ScoredDict>);
+pub struct SortedSet(pub(crate) PackedOr<Listpack, RankedMembers>);
 
 /// The size limits of a packed sorted set, and the hasher for a larger one.
 #[derive(Clone, Copy)]
@@ -146,15 +145,14 @@ impl SortedSet {
             let members: Vec<_> = self.members(ranks).map(|(member, score)| (member.to_vec(), score)).collect();
             return Self::of_ordered(&members, limits);
         }
-        let mut ranked = ScoredDict::new(limits.hasher);
-        ranked.reserve(ranks.len());
+        let mut ranked = RankedMembers::new(limits.hasher);
         for (member, score) in self.members(ranks) {
             member.with_text(|member| ranked.insert(member, score));
         }
         Self::of_ranked(ranked)
     }
 
-    fn of_ranked(ranked: ScoredDict) -> Self {
+    fn of_ranked(ranked: RankedMembers) -> Self {
         Self(PackedOr::large(Box::new(ranked)))
     }
 
@@ -170,13 +168,6 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(list) => Some(list),
             PackedForm::Large(_) | PackedForm::Paged(_) => None,
-        }
-    }
-
-    /// Prepares a hash table that is being built for `count` members in all. Packed representations stay as they are.
-    pub fn reserve(&mut self, count: usize) {
-        if let PackedForm::Large(table) = self.0.get_mut() {
-            table.reserve(count);
         }
     }
 
@@ -212,7 +203,7 @@ impl SortedSet {
         if self.as_listpack().is_some() { "listpack" } else { "skiplist" }
     }
 
-    /// How many allocations there are, about.
+    /// How many allocations Redis would have, about. So the same sets are freed in the background.
     #[must_use]
     pub fn free_effort(&self) -> usize {
         match self.0.get() {
@@ -238,13 +229,10 @@ impl SortedSet {
     pub fn members(
         &self,
         ranks: Range<usize>,
-    ) -> impl DoubleEndedIterator<Item = (Item<'_>, f64)> + ExactSizeIterator + use<'_> {
+    ) -> impl DoubleEndedIterator<Item = (Member<'_>, f64)> + ExactSizeIterator + use<'_> {
         match self.0.get() {
             PackedForm::Packed(list) => Either::Packed(Pairs::new(list, ranks)),
-            PackedForm::Large(ranked) => {
-                let members = ranked.range(ranks).map(|found| (Item::Bytes(found.member()), found.score()));
-                Either::Ranked(Either::Ranked(members))
-            }
+            PackedForm::Large(ranked) => Either::Ranked(Either::Ranked(ranked.range(ranks))),
             PackedForm::Paged(tree) => Either::Ranked(Either::Packed(Box::new(paged::members(tree, ranks)))),
         }
     }
@@ -264,7 +252,7 @@ impl SortedSet {
     pub fn rank_of(&self, member: &[u8]) -> Option<(usize, f64)> {
         match self.0.get() {
             PackedForm::Packed(list) => packed::rank_of(list, member),
-            PackedForm::Large(ranked) => ranked.rank_of(member).zip(ranked.score_of(member)),
+            PackedForm::Large(ranked) => ranked.rank_of(member),
             PackedForm::Paged(tree) => paged::rank_of(tree, member),
         }
     }
@@ -273,7 +261,7 @@ impl SortedSet {
     pub fn count_below(&self, score: f64) -> usize {
         match self.0.get() {
             PackedForm::Packed(list) => packed::count_while(list, |other| other < score),
-            PackedForm::Large(ranked) => ranked.count_below(score),
+            PackedForm::Large(ranked) => ranked.count_by_score(|other| other < score),
             PackedForm::Paged(tree) => paged::count_before(tree, score, false),
         }
     }
@@ -282,7 +270,7 @@ impl SortedSet {
     pub fn count_up_to(&self, score: f64) -> usize {
         match self.0.get() {
             PackedForm::Packed(list) => packed::count_while(list, |other| other <= score),
-            PackedForm::Large(ranked) => ranked.count_up_to(score),
+            PackedForm::Large(ranked) => ranked.count_by_score(|other| other <= score),
             PackedForm::Paged(tree) => paged::count_before(tree, score, true),
         }
     }
@@ -291,10 +279,10 @@ impl SortedSet {
     pub fn partition_point(&self, is_before: impl Fn(&[u8]) -> bool) -> usize {
         match self.0.get() {
             PackedForm::Packed(list) => {
-                let is_before = |(member, _): &(Item<'_>, f64)| member.with_text(&is_before);
+                let is_before = |(member, _): &(Member<'_>, f64)| member.with_text(&is_before);
                 Pairs::new(list, 0..usize::MAX).take_while(is_before).count()
             }
-            PackedForm::Large(ranked) => ranked.partition_point(|_, member| is_before(member)),
+            PackedForm::Large(ranked) => ranked.count_by_text(is_before),
             PackedForm::Paged(tree) => paged::partition_point(tree, &is_before),
         }
     }
@@ -306,7 +294,7 @@ impl SortedSet {
                 self.members(0..self.len()).for_each(|(member, score)| member.with_text(|member| with(member, score)));
                 0
             }
-            PackedForm::Large(ranked) => ranked.scan(cursor, |found| with(found.member(), found.score())),
+            PackedForm::Large(ranked) => ranked.scan(cursor, with),
             PackedForm::Paged(tree) => paged::scan(tree, cursor, with),
         }
     }
@@ -357,9 +345,7 @@ impl SortedSet {
     pub fn remove_ranks(&mut self, ranks: Range<usize>) {
         match self.0.get_mut() {
             PackedForm::Packed(list) => packed::remove_ranks(list, ranks),
-            PackedForm::Large(ranked) => {
-                ranked.remove_range(ranks.start, ranks.len(), |_| {});
-            }
+            PackedForm::Large(ranked) => ranked.remove_ranks(ranks),
             PackedForm::Paged(tree) => paged::remove_ranks(tree, ranks),
         }
     }
@@ -400,7 +386,7 @@ impl SortedSet {
     }
 
     fn become_ranked(&mut self, limits: &SortedSetLimits<'_>) {
-        let mut ranked = ScoredDict::new(limits.hasher);
+        let mut ranked = RankedMembers::new(limits.hasher);
         for (member, score) in self.members(0..self.len()) {
             member.with_text(|member| ranked.insert(member, score));
         }

@@ -3,6 +3,7 @@
 //! A score is written as Redis writes it: a whole number below 2^62 as an integer (so -0 becomes 0), all else as its shortest text.
 //! An outgrown list keeps -0, as the skip list does that it stands for.
 
+use crate::leaves::Member;
 use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack, ListpackIter};
 use simurgh_protocol::number::{format_f64, parse_f64};
@@ -49,12 +50,12 @@ impl<'a> Pairs<'a> {
 }
 
 impl<'a> Iterator for Pairs<'a> {
-    type Item = (Item<'a>, f64);
+    type Item = (Member<'a>, f64);
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         self.left = self.left.checked_sub(1)?;
-        Some((self.iter.next()?, score(self.iter.next()?)))
+        Some((self.iter.next()?.into(), score(self.iter.next()?)))
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
@@ -69,7 +70,7 @@ impl DoubleEndedIterator for Pairs<'_> {
             self.iter.next_back();
         }
         let score = score(self.iter.next_back()?);
-        Some((self.iter.next_back()?, score))
+        Some((self.iter.next_back()?.into(), score))
     }
 }
 
@@ -104,12 +105,12 @@ pub(super) fn count_while(list: &Listpack, mut is_before: impl FnMut(f64) -> boo
 
 /// The rank and the position of the first member that is not before. It bisects, because passing a pair takes a fraction of the time
 /// that reading its score does.
-fn partition_point(list: &Listpack, mut is_before: impl FnMut(Item<'_>, f64) -> bool) -> (usize, usize) {
+fn partition_point(list: &Listpack, mut is_before: impl FnMut(Member<'_>, f64) -> bool) -> (usize, usize) {
     let (mut rank, mut at, mut left) = (0, list.iter().position(), list.len() / 2);
     while left > 0 {
         let (mut items, half) = (list.iter_from(at), left / 2);
         items.skip_elements(2 * half);
-        if items.next().zip(items.next()).is_some_and(|(member, item)| is_before(member, score(item))) {
+        if items.next().zip(items.next()).is_some_and(|(member, item)| is_before(member.into(), score(item))) {
             (rank, at, left) = (rank + half + 1, items.position(), left - half - 1);
         } else {
             left = half;
@@ -144,7 +145,7 @@ pub(super) fn move_to(list: &mut Listpack, at: usize, member: &[u8], score: f64)
 /// Where a member of this score belongs.
 fn place(list: &Listpack, member: &[u8], score: f64) -> usize {
     let is_before =
-        |found: Item<'_>, other: f64| other < score || (other == score && found.with_text(|found| found < member));
+        |found: Member<'_>, other: f64| other < score || (other == score && found.with_text(|found| found < member));
     // Where scores rise, as times do, one look at the last member saves the search.
     if all(list).next_back().is_none_or(|(found, other)| is_before(found, other)) {
         return list.end();

@@ -9,7 +9,7 @@
 
 use super::SortedSet;
 use super::leftovers::{self, is_leftover};
-use crate::packed::listpack::Item;
+use crate::leaves::Member;
 use crate::packed::packed_or::PackedOr;
 use crate::paged::hashed::{self, joined};
 use crate::paged::{Leaf, PageRecord, PageSource, PageTree, TreeKind};
@@ -119,9 +119,9 @@ pub(super) fn len(tree: &PageTree) -> usize {
 pub(super) fn members(
     tree: &PageTree,
     ranks: Range<usize>,
-) -> impl DoubleEndedIterator<Item = (Item<'_>, f64)> + ExactSizeIterator {
+) -> impl DoubleEndedIterator<Item = (Member<'_>, f64)> + ExactSizeIterator {
     let records = tree.records(ranks.start..ranks.end.min(len(tree)));
-    records.map(member_of).map(|(member, score)| (Item::Bytes(member), score))
+    records.map(member_of).map(|(member, score)| (Member::Bytes(member), score))
 }
 
 pub(super) fn score_of(tree: &PageTree, member: &[u8]) -> Option<f64> {

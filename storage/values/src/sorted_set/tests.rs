@@ -1,6 +1,7 @@
 //! A sorted set in each representation, compared with a sorted map.
 
 use super::*;
+use crate::packed::listpack::Item;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! A hash table for large collections, which never stalls while it grows.
+//! A hash table for large hashes, which never stalls while it grows.
 //!
 //! Extendible hashing (Fagin, Nievergelt, Pippenger and Strong, TODS 1979): the top bits of an element's hash lead through a
 //! directory to one of many small tables. A table that has grown too large is split in two by the next bit of the hash, and no
@@ -116,7 +116,7 @@ impl<E: SnapshotElement> Dict<E> {
             + self.directory.capacity() * size_of::<u32>()
     }
 
-    /// The hash of a key, for [`Dict::get_hashed`] of several tables.
+    /// The hash of a key, for [`Dict::with_hash`].
     #[must_use]
     pub fn hash(&self, key: &[u8]) -> u64 {
         self.hasher.hash(key)
@@ -137,25 +137,11 @@ impl<E: SnapshotElement> Dict<E> {
         }
     }
 
-    /// Prefetches the bucket of a key, and returns its hash.
-    #[inline]
-    pub fn prefetch(&self, key: &[u8]) -> u64 {
-        let hash = self.hash(key);
-        self.parts[self.index(hash)].table.prefetch_bucket_at(hash as usize);
-        hash
-    }
-
     /// The element with this key.
     #[must_use]
     #[inline]
     pub fn get(&self, key: &[u8]) -> Option<E::View<'_>> {
-        self.get_hashed(self.hash(key), key)
-    }
-
-    /// The element with this key, whose [`Dict::hash`] the caller knows.
-    #[must_use]
-    #[inline]
-    pub fn get_hashed(&self, hash: u64, key: &[u8]) -> Option<E::View<'_>> {
+        let hash = self.hash(key);
         self.parts[self.index(hash)].table.get(hash, key)
     }
 
@@ -202,21 +188,6 @@ impl<E: SnapshotElement> Dict<E> {
         }
         self.add(index, hash, element);
         None
-    }
-
-    /// Adds an element that `make` makes, if there is none with its key. Returns whether there was none.
-    pub fn insert_with(&mut self, key: &[u8], make: impl FnOnce() -> E) -> bool {
-        let hash = self.hash(key);
-        let index = self.index(hash);
-        if self.parts[index].table.find(hash, key).is_some() {
-            return false;
-        }
-        self.hand_over(index, hash);
-        let element = make();
-        debug_assert!(E::key(element.view_of()) == key);
-        self.bytes += E::bytes(element.view_of());
-        self.add(index, hash, element);
-        true
     }
 
     /// Adds an element whose bytes are counted already.

@@ -1,5 +1,5 @@
 //! The trait for the hash table's elements, which are one pointer wide. The keyspace's entries are such elements, and
-//! so are the members of sets, the fields of hashes and the members of sorted sets.
+//! so are the fields of hashes.
 #![allow(unsafe_code)]
 
 use crate::entry::{Entry, EntryRef};

@@ -1,9 +1,7 @@
-//! Hash tables and the counted tree, used by the keyspace and by large collections.
+//! Hash tables, used by the keyspace and by large hashes.
 
 pub mod dict;
 pub mod element;
-pub mod member;
-pub mod ranked;
-pub mod scored;
+pub mod field;
 pub mod slot_table;
 pub(crate) mod tagged_block;

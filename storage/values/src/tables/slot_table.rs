@@ -1,5 +1,5 @@
 //! The hash table: buckets of one cache line, each with seven elements (`bucket.rs`). Each slot of the keyspace has one, and each large
-//! collection a directory of them (`dict.rs`).
+//! hash a directory of them (`dict.rs`).
 //!
 //! A lookup reads one cache line and compares seven tags at once; it touches an element only when eight bits of tag and sixteen
 //! of hash agree. When a bucket is full, its last word points to a further bucket instead. Sizes are powers of two and elements

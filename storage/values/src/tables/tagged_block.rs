@@ -1,7 +1,7 @@
 //! Tagged blocks: the allocations of a collection's elements, each behind a pointer whose low three bits are a tag.
 //!
 //! A block is allocated in whole size classes and is aligned to eight bytes, so three bits of its pointer are free.
-//! They hold data that would cost a byte in it: at sixteen bytes a member, that byte would double the allocation.
+//! They hold data that would cost a byte in it: that byte could take a short element into the next size class.
 //!
 //! The invariant behind the unsafe code of the elements: a [`TaggedBlock`] points to a live allocation of `size_class(size)` bytes
 //! owned by one element, which knows `size` from the pointer's bits and the block's own first bytes.
@@ -9,7 +9,6 @@
 
 use crate::tables::element::Element;
 use simurgh_extension::size_class;
-use simurgh_processor::prefetch::prefetch;
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::ptr::NonNull;
 
@@ -71,12 +70,6 @@ impl TaggedBlock {
     #[inline]
     fn base(self) -> *mut u8 {
         self.0.as_ptr().wrapping_sub(usize::from(self.tag()))
-    }
-
-    /// Begins to load the start of the block.
-    #[inline]
-    pub fn prefetch(self) {
-        prefetch(self.0.as_ptr());
     }
 
     /// Bytes of the block.

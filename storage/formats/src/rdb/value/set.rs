@@ -1,6 +1,6 @@
 //! Sets. A packed one is written member by member: listpacks of sets are younger than Redis 7.0.
 
-use super::{LoadOptions, RESERVE_AFTER, kind, plausible_count, read_listpack};
+use super::{LoadOptions, kind, read_listpack};
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::{read_length, write_length};
 use simurgh_values::codec::string::{Sink, read_string};
@@ -34,10 +34,7 @@ fn read_into(mut set: Set, kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOpti
         }
         _ => {
             let count = read_length(cursor)?;
-            for index in 0..count {
-                if index == RESERVE_AFTER {
-                    set.reserve(plausible_count(count, cursor));
-                }
+            for _ in 0..count {
                 add(&mut set, Item::from(&*read_string(cursor, loading.string_bytes_max)?))?;
             }
         }

@@ -1,6 +1,6 @@
 //! Sorted sets: a listpack of members and scores, or members with their scores as eight bytes.
 
-use super::{LoadOptions, RESERVE_AFTER, kind, plausible_count, read_listpack, read_ziplist};
+use super::{LoadOptions, kind, read_listpack, read_ziplist};
 use simurgh_protocol::number::parse_f64;
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::{read_length, write_length};
@@ -22,10 +22,7 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>)
         _ => {
             let mut set = SortedSet::default();
             let count = read_length(cursor)?;
-            for index in 0..count {
-                if index == RESERVE_AFTER {
-                    set.reserve(plausible_count(count, cursor));
-                }
+            for _ in 0..count {
                 let member = read_string(cursor, loading.string_bytes_max)?;
                 let score =
                     if kind == kind::ZSET_2 { f64::from_le_bytes(cursor.array()?) } else { read_old_score(cursor)? };
@@ -47,7 +44,7 @@ fn of_listpack(list: Listpack, limits: &SortedSetLimits<'_>) -> Result<SortedSet
     let packed = SortedSet::from_listpack(list, limits)?;
     let (count, longest) = packed
         .members(0..usize::MAX)
-        .fold((0, 0), |(count, longest), (member, _)| (count + 1, longest.max(member.text_length())));
+        .fold((0, 0), |(count, longest), (member, _)| (count + 1, longest.max(member.with_text(<[u8]>::len))));
     if limits.allow(count, longest) {
         return Ok(packed);
     }

@@ -22,11 +22,6 @@ pub(crate) struct DictHandover {
 }
 
 impl DictHandover {
-    /// Whether an element with this hash, of this part, is as it was at the cut and was not handed over.
-    pub fn is_unseen(&self, part: usize, hash: u64) -> bool {
-        self.parts[part] >> group_of(hash) & 1 == 1
-    }
-
     /// An element with this hash is about to come, go or change.
     pub fn hand_over<E: SnapshotElement>(&mut self, part: usize, table: &SlotTable<E>, hash: u64) {
         let group = group_of(hash);
@@ -56,11 +51,7 @@ fn save<E: SnapshotElement>(
     out: &mut crate::codec::string::Sink<'_>,
 ) -> u64 {
     let mut elements = Vec::new();
-    table.for_group(group, |element| {
-        if !E::is_passed(element, form) {
-            elements.push(element);
-        }
-    });
+    table.for_group(group, |element| elements.push(element));
     save_all::<E>(&elements, form, out)
 }
 

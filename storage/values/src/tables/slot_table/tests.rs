@@ -3,7 +3,7 @@
 use super::*;
 use crate::entry::Encoding;
 use crate::string::{StoredString, StringValue};
-use crate::tables::member::Field;
+use crate::tables::field::Field;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 

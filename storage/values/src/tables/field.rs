@@ -1,9 +1,7 @@
-//! The elements of large sets and hashes, each in a block of its own.
+//! The fields of large hashes, each in a block of its own.
 //!
 //! ```text
-//! member, tag 0:      [ length ][ bytes ]
-//! member, tag 1..7:   [ bytes ], of the length that the tag stands for: one that fills a size class
-//! field:              [ field length ][ value length ][ field ][ value, or a pointer to it if tag & 2 ][ expiry i64, if tag & 1 ]
+//! field:  [ field length ][ value length ][ field ][ value, or a pointer to it if tag & 2 ][ expiry i64, if tag & 1 ]
 //! ```
 //!
 //! Lengths take a byte up to 127 and one more for each seven bits. A long value that fills a size class, as most embeddings do, lies
@@ -11,102 +9,15 @@
 #![allow(unsafe_code)]
 
 use crate::entry::LENGTH_MAX;
-use crate::tables::element::Element;
 use crate::tables::tagged_block::{BlockElement, TaggedBlock, length_width};
 use simurgh_extension::size_class;
 use std::marker::PhantomData;
-
-/// The lengths that tags 1 to 7 stand for.
-const FILLING: [usize; 7] = [8, 16, 32, 48, 64, 80, 96];
 
 const EXPIRY: usize = size_of::<i64>();
 const EXPIRES: u8 = 1;
 const VALUE_APART: u8 = 2;
 /// For a shorter value, the saving is not worth a second read from memory.
 const APART_BYTES_MIN: usize = 512;
-
-/// A set's member.
-#[derive(Debug)]
-pub struct Member(TaggedBlock);
-
-impl Member {
-    /// A member of these bytes, at most [`LENGTH_MAX`] of them.
-    #[must_use]
-    pub fn new(bytes: &[u8]) -> Self {
-        assert!(bytes.len() <= LENGTH_MAX, "a member is below 2 GiB");
-        let tag = Self::tag_of(bytes.len());
-        let block = TaggedBlock::allocate(Self::size(bytes.len()), tag);
-        // SAFETY: a new block with room for the length, where it is written, and the bytes.
-        unsafe {
-            let offset = if tag == 0 { block.write_length(0, bytes.len()) } else { 0 };
-            block.write(offset, bytes);
-        }
-        Self(block)
-    }
-
-    fn tag_of(length: usize) -> u8 {
-        FILLING.iter().position(|filling| *filling == length).map_or(0, |index| index as u8 + 1)
-    }
-
-    fn size(length: usize) -> usize {
-        if Self::tag_of(length) == 0 { length_width(length) + length } else { length }
-    }
-
-    /// The member's bytes.
-    #[must_use]
-    pub fn bytes(&self) -> &[u8] {
-        // SAFETY: borrowed with the member, which owns the block.
-        unsafe { <Self as Element>::view(self.0.into_raw()) }
-    }
-}
-
-impl Clone for Member {
-    fn clone(&self) -> Self {
-        Self::new(self.bytes())
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let size = Self::size(self.bytes().len());
-        // SAFETY: the member owned the block, which was allocated for this size.
-        unsafe { self.0.free(size) }
-    }
-}
-
-// SAFETY: the raw pointer is the block's, with its tag; the bytes are never written again.
-unsafe impl BlockElement for Member {
-    type View<'a> = &'a [u8];
-
-    fn block(&self) -> TaggedBlock {
-        self.0
-    }
-
-    unsafe fn of_block(block: TaggedBlock) -> Self {
-        Self(block)
-    }
-
-    #[inline]
-    unsafe fn view_block<'a>(block: TaggedBlock) -> &'a [u8] {
-        // SAFETY: the tag says where the length is, and as many bytes were written.
-        unsafe {
-            let (length, offset) = match block.tag() {
-                0 => block.length(0),
-                tag => (FILLING[usize::from(tag) - 1], 0),
-            };
-            block.bytes(offset, length)
-        }
-    }
-
-    #[inline]
-    fn key_of(view: Self::View<'_>) -> &[u8] {
-        view
-    }
-
-    fn size_of(view: Self::View<'_>) -> usize {
-        Self::size(view.len())
-    }
-}
 
 /// A hash's field with its value.
 #[derive(Debug)]
@@ -329,18 +240,8 @@ unsafe impl BlockElement for Field {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tables::element::Element;
     use proptest::prelude::*;
-
-    #[test]
-    fn members_of_every_length_read_back() {
-        for length in (0..300).chain([16_383, 16_384, 1 << 21]) {
-            let bytes: Vec<u8> = (0..length).map(|index| index as u8).collect();
-            let member = Member::new(&bytes);
-            assert_eq!(member.bytes(), bytes);
-            assert!(<Member as Element>::bytes(member.bytes()) >= length);
-        }
-        assert_eq!(<Member as Element>::bytes(Member::new(&[0; 16]).bytes()), 16, "no byte for the length");
-    }
 
     /// Lengths around those at which a length takes another byte, or a value lies apart.
     fn length() -> impl Strategy<Value = usize> {
