@@ -44,6 +44,23 @@ fn keys_freed_by_an_async_flush_are_counted() {
     assert_eq!(info_number(&mut client, "lazyfreed_objects"), 0);
 }
 
+#[test]
+fn the_memory_of_a_large_set_returns_in_the_background() {
+    let server = start(&["--appendonly", "no"]);
+    let mut client = connect(&server);
+    for removal in ["UNLINK set", "FLUSHDB ASYNC"] {
+        let empty = info_number(&mut client, "used_memory");
+        for batch in 0..100 {
+            let members: Vec<_> =
+                (0..1000).map(|number| format!("a-member-that-stays-text:{batch}:{number}")).collect();
+            assert_eq!(ask(&mut client, &format!("SADD set {}", members.join(" "))), "1000");
+        }
+        assert!(info_number(&mut client, "used_memory") > empty + 2_000_000);
+        ask(&mut client, removal);
+        wait_until("the memory is free", || info_number(&mut client, "used_memory") < empty + 1_000_000);
+    }
+}
+
 /// Thirty megabytes take the disk longer than a millisecond.
 #[test]
 fn slow_writes_and_syncs_of_the_log_are_events() {

@@ -2,9 +2,12 @@
 
 use crate::packed::block::{Header, ListpackHeader, PackedBlock};
 use crate::relocation::Relocation;
+use simurgh_processor::prefetch::{CACHE_LINE, prefetch};
 use std::ops::Range;
 
 const HEADER: usize = ListpackHeader::BYTES;
+/// Most leaves have about so many cache lines. The true number is known only once the first has been loaded.
+const PREFETCHED_LINES: usize = 10;
 
 /// A block that changes in several places at once. Its owner knows where each column begins.
 #[derive(Clone)]
@@ -28,6 +31,15 @@ impl Columns {
         self.0.body_mut()
     }
 
+    /// Begins to load the block.
+    #[inline]
+    pub fn prefetch(&self) {
+        let start = self.0.as_slice().as_ptr();
+        for line in 0..PREFETCHED_LINES {
+            prefetch(start.wrapping_add(line * CACHE_LINE));
+        }
+    }
+
     /// Allocated bytes.
     #[inline]
     pub fn bytes(&self) -> usize {
@@ -42,7 +54,9 @@ impl Columns {
         self.0.splice(HEADER + end..HEADER + end, shift, header_for(end + shift));
         let bytes = self.0.body_mut();
         for (position, part) in parts.into_iter().rev() {
-            bytes.copy_within(position..end, position + shift);
+            if position < end {
+                bytes.copy_within(position..end, position + shift);
+            }
             shift -= part.len();
             bytes[position + shift..][..part.len()].copy_from_slice(part);
             end = position;
@@ -77,7 +91,12 @@ pub(super) fn width_of(number: u64) -> usize {
 /// The number that has these bytes, the lowest first.
 #[inline]
 pub(super) fn read_number(bytes: &[u8]) -> u64 {
-    bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte))
+    match *bytes {
+        [] => 0,
+        [low] => low.into(),
+        [low, high] => u16::from_le_bytes([low, high]).into(),
+        _ => bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte)),
+    }
 }
 
 /// Moves the sign to the lowest bit, so that a small negative number has few bytes too.

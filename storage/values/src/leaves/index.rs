@@ -12,7 +12,6 @@ use super::leaf::members_max;
 use super::shelf::LeafNumber;
 use super::tree::{Path, Tree};
 use crate::relocation::Relocation;
-use simurgh_processor::prefetch::prefetch_slice;
 use std::ops::Range;
 
 const HASH: usize = size_of::<u32>();
@@ -114,7 +113,7 @@ impl HashIndex {
     #[inline]
     fn leaf_of(&self, hash: u32) -> (Path, &IndexLeaf) {
         let (path, leaf) = self.tree.seek(|bound| *bound <= hash);
-        prefetch_slice(leaf.columns.as_slice());
+        leaf.columns.prefetch();
         (path, leaf)
     }
 

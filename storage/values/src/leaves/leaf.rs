@@ -14,13 +14,10 @@ use super::sought::{LONG, Sought, bodies_length, body_length, decode};
 use super::{LongMember, Member};
 use crate::relocation::Relocation;
 use simurgh_extension::size_class;
-use simurgh_processor::prefetch::prefetch_up_to;
 use simurgh_protocol::knobs::Knob;
 use std::ops::Range;
 
 const FLOAT: usize = size_of::<f64>();
-/// A usual leaf is loaded at once, because the place of a body is known only after its head has been read.
-const PREFETCHED_BYTES: usize = 1024;
 
 /// A leaf with more members is split.
 pub(super) fn members_max() -> usize {
@@ -28,6 +25,7 @@ pub(super) fn members_max() -> usize {
 }
 
 /// The narrowest column that holds this very score. Minus zero is no whole number here.
+#[inline]
 fn score_width(score: f64) -> usize {
     let whole = score as i64;
     if (whole as f64).to_bits() == score.to_bits() { width_of(fold_sign(whole)) } else { FLOAT }
@@ -83,8 +81,10 @@ impl MemberLeaf {
         let mut bytes = Vec::with_capacity(rows.iter().map(|row| 2 + width + row.body.len()).sum());
         bytes.extend(rows.iter().map(|row| row.tag));
         bytes.extend(rows.iter().map(|row| row.head));
-        for row in rows {
-            bytes.extend_from_slice(&score_bytes(row.score, width)[..width]);
+        if width > 0 {
+            for row in rows {
+                bytes.extend_from_slice(&score_bytes(row.score, width)[..width]);
+            }
         }
         for row in rows {
             bytes.extend_from_slice(row.body);
@@ -97,10 +97,9 @@ impl MemberLeaf {
 
     fn rows(&self) -> impl Iterator<Item = Row<'_>> {
         let mut bodies = self.bodies();
-        (0..self.len()).map(move |at| {
-            let head = self.heads()[at];
+        self.tags().iter().zip(self.heads()).enumerate().map(move |(at, (&tag, &head))| {
             let body = bodies.split_off(..body_length(head)).expect("each head has its body");
-            Row { tag: self.tags()[at], head, score: self.score(at), body }
+            Row { tag, head, score: self.score(at), body }
         })
     }
 
@@ -154,7 +153,7 @@ impl MemberLeaf {
 
     #[inline]
     fn body_position(&self, at: usize) -> usize {
-        self.score_position(self.len()) + bodies_length(&self.heads()[..at])
+        self.score_position(self.len()) + bodies_length(&self.columns.as_slice()[self.len()..], at)
     }
 
     #[inline]
@@ -196,7 +195,7 @@ impl MemberLeaf {
     /// Begins to load the leaf.
     #[inline]
     pub fn prefetch(&self) {
-        prefetch_up_to(self.columns.as_slice(), PREFETCHED_BYTES);
+        self.columns.prefetch();
     }
 
     /// The places of the members that may have this hash.
@@ -218,12 +217,14 @@ impl MemberLeaf {
     /// How many places `is_before` holds for. It must hold for all up to some place, and for none from there on.
     #[inline]
     pub fn partition_point(&self, is_before: impl Fn(usize) -> bool) -> usize {
-        let mut places = 0..self.len();
-        while !places.is_empty() {
-            let middle = places.start.midpoint(places.end);
-            places = if is_before(middle) { middle + 1..places.end } else { places.start..middle };
+        let mut start = 0;
+        let mut left = self.len();
+        while left > 1 {
+            let half = left / 2;
+            start = std::hint::select_unpredictable(is_before(start + half), start + half, start);
+            left -= half;
         }
-        places.start
+        start + usize::from(left == 1 && is_before(start))
     }
 
     pub fn insert(&mut self, at: usize, sought: &Sought<'_>, score: f64) {

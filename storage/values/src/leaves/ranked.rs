@@ -239,7 +239,7 @@ impl RankedMembers {
     /// Takes members out of a leaf. Their entries in the index are the caller's concern.
     fn take_out(&mut self, path: Path, places: Range<usize>) {
         let count = self.change(path, -places.len().cast_signed(), |leaf| leaf.remove(places));
-        self.tree.join_if_small(path, count, members_max(), |left, right| {
+        let is_joined = self.tree.join_if_small(path, count, members_max(), |left, right| {
             let is_left_smaller = self.shelf[*left].len() < self.shelf[right].len();
             let (from, to) = if is_left_smaller { (*left, right) } else { (right, *left) };
             *left = to;
@@ -254,6 +254,19 @@ impl RankedMembers {
             joined.append(other);
             self.leaf_bytes += joined.bytes();
         });
+        if is_joined {
+            // Two places for each leaf that goes keep the shelf half full.
+            self.shrink_shelf();
+            self.shrink_shelf();
+        }
+    }
+
+    fn shrink_shelf(&mut self) {
+        let Some((from, to)) = self.shelf.shrink() else { return };
+        let leaf = &self.shelf[to];
+        let (path, _) = leaf.member(0).with_text(|text| self.leaf_for(leaf.score(0), text));
+        *self.tree.leaf_mut(path) = to;
+        redirect(&mut self.index, leaf, from, to, &self.hasher);
     }
 
     /// Splits the leaf that has just got a member at `newest`.

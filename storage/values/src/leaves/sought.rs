@@ -69,11 +69,19 @@ pub(super) fn body_length(head: u8) -> usize {
     usize::from(head & !BINARY)
 }
 
-/// The length of all bodies of these heads.
+/// The length of the bodies of the first `count` heads. Any bytes may follow those in `heads`.
 #[inline]
-pub(super) fn bodies_length(heads: &[u8]) -> usize {
-    // A checked sum would not be made of vector instructions.
-    heads.iter().fold(0, |sum: u32, head| sum.wrapping_add(u32::from(head & !BINARY))) as usize
+pub(super) fn bodies_length(heads: &[u8], count: usize) -> usize {
+    const WINDOW: usize = 64;
+    const MASKS: [[u8; WINDOW]; 2] = [[!BINARY; WINDOW], [0; WINDOW]];
+    match heads.first_chunk::<WINDOW>() {
+        // A sum of a fixed length is a few vector instructions, and has no branch to mispredict.
+        Some(window) if count <= WINDOW => {
+            let masks = &MASKS.as_flattened()[WINDOW - count..][..WINDOW];
+            window.iter().zip(masks).fold(0, |sum: u16, (head, mask)| sum.wrapping_add((head & mask).into())).into()
+        }
+        Some(_) | None => heads[..count].iter().map(|head| body_length(*head)).sum(),
+    }
 }
 
 /// The member of a code. Returns `None` for a long one.

@@ -264,6 +264,18 @@ fn a_queue_stays_small_in_either_direction() {
 }
 
 #[test]
+fn a_sorted_set_that_shrinks_gives_its_memory_back() {
+    let mut set = RankedMembers::new(&hasher());
+    for number in 0..80_000 {
+        set.insert(number.to_string().as_bytes(), number.into());
+    }
+    set.remove_ranks(100..79_800);
+    let left = (0..100).chain(79_800..80_000);
+    assert_same_ranking(&set, &left.map(|number| (number.to_string().into(), f64::from(number))).collect());
+    assert!(set.bytes() < 300 * 20, "{} bytes", set.bytes());
+}
+
+#[test]
 fn a_tree_of_three_levels_grows_and_shrinks() {
     let names = || (0..250_000).map(|number: u32| number.to_string().into_bytes());
     let mut set = set_of(names());

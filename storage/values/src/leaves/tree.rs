@@ -184,13 +184,19 @@ impl<K: Bound, L> Tree<K, L> {
     }
 
     /// Joins the leaf at `path`, which has `count` elements, with a neighbour: if it is empty, or if it is small and the two leave
-    /// room to grow. `append` moves the elements of the right leaf to the left one.
+    /// room to grow. `append` moves the elements of the right leaf to the left one. Returns whether they were joined.
     #[inline]
-    pub fn join_if_small(&mut self, path: Path, count: usize, count_max: usize, append: impl FnOnce(&mut L, L)) {
+    pub fn join_if_small(
+        &mut self,
+        path: Path,
+        count: usize,
+        count_max: usize,
+        append: impl FnOnce(&mut L, L),
+    ) -> bool {
         if count >= count_max / 4 || self.leaves == 1 {
-            return;
+            return false;
         }
-        let Some(bound) = self.root.join_leaf(path, count_max * 3 / 4, append) else { return };
+        let Some(bound) = self.root.join_leaf(path, count_max * 3 / 4, append) else { return false };
         self.leaves -= 1;
         self.bound_bytes -= bound.bytes();
         if let Children::Nodes(nodes) = &mut self.root.children
@@ -198,6 +204,7 @@ impl<K: Bound, L> Tree<K, L> {
         {
             self.root = nodes.remove(0);
         }
+        true
     }
 }
 
