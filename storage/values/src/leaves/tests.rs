@@ -288,7 +288,8 @@ fn a_tree_of_three_levels_grows_and_shrinks() {
 #[test]
 fn memory_for_each_member_is_bounded() {
     const COUNT: usize = 20_000;
-    let kinds: [(fn(usize) -> String, usize, usize); 3] =
+    type Naming = fn(usize) -> String;
+    let kinds: [(Naming, usize, usize); 3] =
         [(|number| (number * 2411).to_string(), 8, 18), (uuid, 22, 32), (|number| format!("{number:016}"), 22, 32)];
     for (name, set_bytes_max, ranked_bytes_max) in kinds {
         let set = set_of((0..COUNT).map(|number| name(number).into_bytes()));
