@@ -116,8 +116,8 @@ knobs! {
     DocumentBatch = 1..=4,
     /// Rounds after which a migration raises its fence in any case.
     CatchUpRounds = 1..=2,
-    /// Bytes from which `string-compression` compresses a string even if that saves nothing. It must exceed the longest `embstr`.
-    CompressedString = 45..=64,
+    /// Uses of a shrunk key of which one makes it plain.
+    WarmingUses = 1..=4,
 }
 
 #[cfg(not(madsim))]

@@ -19,7 +19,7 @@ pub use simurgh_values as values;
 pub use simurgh_commands::stream::expire_producers;
 pub use simurgh_commands::{effort, hash, json, pages, residence, scan, series};
 pub use simurgh_formats::{aof, lineage, rdb};
-pub use simurgh_keyspace::{audit, blocking, cold, defrag, eviction, expiry, feed, snapshot};
+pub use simurgh_keyspace::{audit, blocking, cold, defrag, eviction, expiry, feed, shrinking, snapshot};
 pub use simurgh_values::{access, list, paged};
 
 pub use simurgh_commands::context::{Context, HandlerSettings};
@@ -40,7 +40,7 @@ pub use simurgh_keyspace::view_read::ViewRead;
 pub use simurgh_keyspace::wait_queues::WaitCursor;
 pub use simurgh_keyspace::watch::WatchFlag;
 pub use simurgh_values::collection::{Collection, CollectionKind, CollectionRef, EmptyCollection, View};
-pub use simurgh_values::entry::{Encoding, EntryRef, Expiry, LENGTH_MAX};
+pub use simurgh_values::entry::{Encoding, EntryRef, Expiry, LENGTH_MAX, StoredRef};
 pub use simurgh_values::packed::block::Malformed;
 pub use simurgh_values::primitives::key_hash::{Key, KeyHasher, SLOTS, cluster_slot_at, slot_for};
 pub use simurgh_values::primitives::random::Random;

@@ -59,6 +59,7 @@ impl ClockedKeyspace {
             no_touch: false,
             origin: if replaying { Origin::Replay } else { Origin::Transaction },
             discarded: &mut discarded,
+            copy: None,
             shards: &mut self.shards,
         };
         assert!(simurgh_storage::execute(command, &mut cx, args, None));

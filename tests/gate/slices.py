@@ -41,6 +41,7 @@ FILES = "/persistence/ actors/log/ /log_host.rs storage/formats/"
 ENGINES = "/engine /cold/ /paged/"
 LOCKS = "/queued_lock log/src/log/ /shard/ /memory/ /execution/"
 COMMANDS = "storage/commands/ storage/values/ storage/processor/ storage/src/ protocol/commands/ tests/grammar/"
+COMMANDS += " storage/phrases/"
 RING = "/ring/"
 
 # Parts of the names of the tests in `tests/tests` that need a build of their own, or the whole machine.

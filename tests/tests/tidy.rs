@@ -20,6 +20,7 @@ enum Uses {
 const FLOORS: &[(&str, &str, Uses)] = &[
     ("simurgh-protocol", "protocol", Uses::AllBelow),
     ("simurgh-processor", "storage/processor", Uses::Only(&[])),
+    ("simurgh-phrases", "storage/phrases", Uses::Only(&[])),
     ("simurgh-engines", "storage/engines", Uses::Only(&[])),
     ("simurgh-extension", "storage/types/extension", Uses::Only(&["simurgh-protocol"])),
     ("simurgh-sketches", "storage/types/sketches", Uses::Only(&["simurgh-extension"])),
@@ -76,6 +77,7 @@ const PURE: &[&str] = &[
     "storage/formats",
     "storage/values",
     "storage/engines",
+    "storage/phrases",
     "storage/processor",
     "storage/types/extension",
     "storage/types/sketches",

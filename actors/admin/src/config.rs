@@ -269,6 +269,7 @@ fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
         ConfigEffect::SetFsync if node.store().log().status().is_in_group => log.tell(LogEvent::durability_of(config)),
         ConfigEffect::SetFsync if log.status().mode != FsyncMode::Off => log.tell(LogEvent::ModeSet(mode_of(config))),
         ConfigEffect::SetTimestamps => node.store().set_timestamps(config.aof_tells_time),
+        ConfigEffect::SetShrinking => node.store().layout().library.set_mode(config.packing.shrinking),
         ConfigEffect::LimitClients => {
             node.clients().enforce_limits(&node.configuration().current());
             node.store().log().tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(config)));

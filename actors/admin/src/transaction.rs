@@ -51,7 +51,8 @@ pub fn watch(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         let key = client.node.store().layout().hasher.key(bytes);
         let index = client.node.store().layout().shard_of(&key);
         // Remove an expired key before watching it, so that its removal does not count as a change.
-        let expiry_ms = client.with_context(shards, None, |cx| cx.peek(&key).and_then(|entry| entry.expires_at()));
+        let expiry_ms =
+            client.with_context(shards, None, |cx| cx.peek_stored(&key).and_then(|entry| entry.expires_at()));
         let first_expiry_ms = &mut client.session.watch.first_expiry_ms;
         *first_expiry_ms = first_expiry_ms.take().into_iter().chain(expiry_ms).min();
         shards.shard(index).watch(database, &key, &client.session.watch.flag);
@@ -78,8 +79,9 @@ fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
         client.session.database = *database;
         let key = client.node.store().layout().hasher.key(bytes);
         // A key that cannot be read may have expired.
-        is_unknown |= client
-            .with_context(shards, None, |cx| cx.load(&key, Need::Head).map(|()| cx.peek(&key).is_some()).is_err());
+        is_unknown |= client.with_context(shards, None, |cx| {
+            cx.load(&key, Need::Head).map(|()| cx.peek_stored(&key).is_some()).is_err()
+        });
     }
     client.session.watch.keys = keys;
     client.session.database = selected;

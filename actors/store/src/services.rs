@@ -17,6 +17,7 @@ services! {
     SOCKETS = "sockets", "supervisor", StopNode;
     LISTENER = "listener", "sockets", Restart;
     TIMER = "timer", "supervisor", Restart;
+    LEARNER = "learner", "supervisor", Restart;
     COLD_TIMER = "cold_timer", "supervisor", Restart;
     TLS_WATCH = "tls_watch", "supervisor", Restart;
     HEARTBEAT = "heartbeat", "supervisor", Restart;

@@ -225,7 +225,9 @@ fn write_rdb(held: &OfflineData, file: File, is_version_9: bool) -> anyhow::Resu
     let databases = shards.first().map_or(0, Shard::databases);
     for shard in shards {
         for database in 0..databases {
-            shard.database(database).for_each(|entry| version = version.max(version_of(kind_of(entry))));
+            shard
+                .database(database)
+                .for_each(|entry| version = version.max(version_of(kind_of(entry.expand().view()))));
         }
     }
     let origin = RdbOrigin {
@@ -255,7 +257,9 @@ fn write_rdb(held: &OfflineData, file: File, is_version_9: bool) -> anyhow::Resu
         writer.database(&mut bytes, u32::try_from(database)?, keys as u64, expires as u64);
         for shard in shards {
             let mut failed = Ok(());
-            shard.database(database).for_each(|entry| {
+            shard.database(database).for_each(|stored| {
+                let plain = stored.expand();
+                let entry = plain.view();
                 if !is_version_9 {
                     writer.key(&mut bytes, entry, Access::Unknown);
                 } else if !writer.key_of_version_9(&mut bytes, entry) {

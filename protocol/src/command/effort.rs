@@ -35,9 +35,9 @@ pub enum Effort {
     StringGrowth,
     /// The product of the lengths of two strings.
     StringProduct,
-    /// With `string-compression`: the compressed strings under its arguments.
+    /// The shrunk values under its arguments.
     Decompression,
-    /// With `string-compression`: the bytes of its arguments.
+    /// The bytes of its arguments, if they may be shrunk.
     Compression,
     /// The bytes before the wanted bit.
     BitSearch,

@@ -52,7 +52,7 @@ pub use filters::FilterDefaults;
 pub use memory::memory_of;
 pub use modules::{SEARCH_ARGUMENTS, is_module_key, is_same_module_value, module_settings};
 pub use names::ConfigNames;
-pub use packing::{Packing, StringCodec};
+pub use packing::{Packing, Shrinking};
 pub use password::declares_default;
 pub use protection::{DEFAULT_PROTECTED_MODE, Protection};
 pub use redis_conf::{

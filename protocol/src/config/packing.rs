@@ -3,20 +3,22 @@
 use super::ConfigValues;
 use super::table::ConfigKey;
 
-/// How `string-compression` compresses.
+/// Whether data lies shrunk in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StringCodec {
-    /// `lz4`, the faster one.
-    Lz4,
-    /// `deflate`, the denser one.
-    Deflate,
+pub enum Shrinking {
+    /// New data stays plain.
+    Off,
+    /// Data shrinks where that saves memory.
+    On,
+    /// For tests: a few keys are enough to learn from, and all shrink, even if that saves nothing.
+    Eager,
 }
 
 /// The limits, by type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Packing {
     /// `string-compression`.
-    pub string_codec: Option<StringCodec>,
+    pub shrinking: Shrinking,
     /// `hash-max-listpack-entries`.
     pub hash_entries: u64,
     /// `hash-max-listpack-value`, in bytes.
@@ -61,10 +63,10 @@ impl ConfigValues {
     /// The limits as the settings have them.
     pub(super) fn packing(&self) -> Packing {
         Packing {
-            string_codec: match self.choice(ConfigKey::StringCompression) {
-                "lz4" => Some(StringCodec::Lz4),
-                "deflate" => Some(StringCodec::Deflate),
-                _ => None,
+            shrinking: match self.choice(ConfigKey::StringCompression) {
+                "no" => Shrinking::Off,
+                "eager" => Shrinking::Eager,
+                _ => Shrinking::On,
             },
             hash_entries: self.number(ConfigKey::HashMaxListpackEntries),
             hash_value: self.number(ConfigKey::HashMaxListpackValue),

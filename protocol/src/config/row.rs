@@ -43,6 +43,8 @@ pub enum ConfigEffect {
     SetFsync,
     /// Timestamps in the append-only file begin or end.
     SetTimestamps,
+    /// New keys shrink, or no longer do.
+    SetShrinking,
     /// Clients and replicas beyond the new limit are closed, and the replication backlog is trimmed.
     LimitClients,
     /// The log shows more or less.

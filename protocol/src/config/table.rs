@@ -467,9 +467,9 @@ rows! {
 
     // Data types.
 
-    /// Compresses strings of 128 bytes to 64 KiB in memory. `lz4` is faster, and `deflate` saves more. A new value applies to strings
-    /// that are written or loaded later.
-    StringCompression => choice("string-compression", "no", &["no", "lz4", "deflate"]);
+    /// Keeps keys and values shrunk in memory, by what the server has learned of them. `no` leaves new data plain, and `lz4` and `deflate`
+    /// mean `yes`. `eager` is for tests: it shrinks even where that costs memory.
+    StringCompression => choice("string-compression", "yes", &["yes", "no", "lz4", "deflate", "eager"]).effect(ConfigEffect::SetShrinking);
     /// The most fields that a compact hash has.
     HashMaxListpackEntries => integer("hash-max-listpack-entries", "512", SIZE).aliases(&["hash-max-ziplist-entries"]);
     /// The longest value that a compact hash holds.

@@ -65,7 +65,7 @@ impl Contents {
                 // Only the occupied slots are visited, which is far quicker for a few keys.
                 let mut slot = 0;
                 while let Some(occupied) = database.next_occupied(slot) {
-                    database.entries_of_slot(occupied).for_each(|entry| contents.add(number, entry));
+                    database.entries_of_slot(occupied).for_each(|entry| contents.add(number, entry.expand().view()));
                     slot = occupied + 1;
                 }
             }

@@ -61,6 +61,8 @@ const VALUES: &[(&str, &[&str])] = &[
     ("requirepass", &[PASSWORD]),
     ("masterauth", &[PASSWORD]),
     ("masteruser", &["default"]),
+    // A timeline has too little data for the usual mode.
+    ("string-compression", &["eager", "eager", "eager", "eager", "yes", "no"]),
     ("databases", &["2", "3", "100"]),
     ("maxclients", &["14", "40"]),
     ("client-output-buffer-limit", &["normal 8kb 0 0", "pubsub 2kb 1kb 1", "replica 20kb 0 0", "normal 0 1kb 1"]),
@@ -137,8 +139,13 @@ const INTRUSIVE: &[&str] = &[
 const NUMBERS: [i64; 6] = [0, 1, 2, 3, 8, 64];
 
 /// Directives that are drawn more often than the rest, because they open whole features: one timeline in so many.
-const FREQUENT: &[(ConfigKey, u64)] =
-    &[(ConfigKey::MaxMemory, 3), (ConfigKey::RdbKeySaveDelay, 2), (ConfigKey::KeyLoadDelay, 3), (ConfigKey::Hz, 3)];
+const FREQUENT: &[(ConfigKey, u64)] = &[
+    (ConfigKey::MaxMemory, 3),
+    (ConfigKey::RdbKeySaveDelay, 2),
+    (ConfigKey::KeyLoadDelay, 3),
+    (ConfigKey::Hz, 3),
+    (ConfigKey::StringCompression, 2),
+];
 
 /// A limit, and a directive that is drawn with it, because otherwise the limit would seldom be reached.
 const COMPANIONS: &[(ConfigKey, ConfigKey)] = &[

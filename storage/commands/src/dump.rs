@@ -155,7 +155,7 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
         }
     };
     let access = options.access(cx.settings.access, cx.settings.access.clock_ms(cx.now_ms, &cx.layout.turnover));
-    let mut entry = loaded.into_entry(key.bytes, expires_at, access).compressed(cx.settings.packing.string_codec);
+    let mut entry = loaded.into_entry(key.bytes, expires_at, access);
     if crate::series::restore_drops_links(args.at(3)) {
         crate::series::change_series(&mut entry, |series, _| series.drop_links());
     }
@@ -175,7 +175,8 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 fn log_restored(cx: &mut Context<'_>, key: &Key<'_>, args: &Args<'_>) {
     let trust = cx.settings.trust;
     // Not by a lookup: of an import it may have expired.
-    let Some(entry) = cx.database_of(key).get(key) else { return };
+    let Some(plain) = cx.database_of(key).get(key).map(|entry| entry.expand()) else { return };
+    let entry = plain.view();
     let records = entry.collection().and_then(|collection| match &*collection {
         Collection::Hash(hash) if hash.next_field_expiry().is_some() => {
             Some(hash_records(key, hash, entry.expires_at()))

@@ -106,7 +106,7 @@ fn set(
     let time = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
     let at = absolute(time, unit, origin, cx.now_ms).ok_or(CommandError::InvalidExpire(command))?;
     let key = cx.first_key(args);
-    let present = cx.write(&key).map(|entry| entry.view().expires_at());
+    let present = cx.write_stored(&key).map(|entry| entry.stored().expires_at());
     let is_taken = present.is_some_and(|present| conditions.hold(present, at));
     if is_taken {
         set_or_remove(cx, args.at(1), at);
@@ -134,7 +134,7 @@ fn set_or_remove(cx: &mut Context<'_>, bytes: &[u8], at: i64) {
 /// `PERSIST key`: 1 if an expiry was removed.
 pub fn persist(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
-    let has_expiry = cx.write(&key).is_some_and(|entry| entry.view().expires_at().is_some());
+    let has_expiry = cx.write_stored(&key).is_some_and(|entry| entry.stored().expires_at().is_some());
     if has_expiry {
         cx.set_expiry(&key, None);
         cx.notify(Class::GENERIC, "persist", &key);

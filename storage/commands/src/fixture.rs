@@ -125,6 +125,7 @@ impl Fixture {
                 (false, false) => Origin::Transaction,
             },
             discarded: &mut self.discarded,
+            copy: None,
             shards: &mut self.shards,
         };
         if let Err(error) = handler(&mut cx, &args) {
@@ -159,6 +160,7 @@ impl Fixture {
                 (false, false) => Origin::Transaction,
             },
             discarded: &mut self.discarded,
+            copy: None,
             shards: &mut self.shards,
         })
     }

@@ -108,7 +108,8 @@ fn rename_to(cx: &mut Context<'_>, args: &Args<'_>, replace: bool) -> Result<boo
     if from.bytes == to.bytes || !replace && cx.touch(&to) {
         return Ok(false);
     }
-    let has_links = cx.peek(&from).and_then(|entry| with_series(entry, Series::has_links)) == Some(true);
+    let has_links =
+        cx.peek_stored(&from).and_then(|entry| with_series(entry.plain()?, Series::has_links)) == Some(true);
     let links = has_links.then(|| Links::of(&mut Adapter::new(cx, args), from.bytes)).transpose()?;
     let entry = cx.take(&from).ok_or(CommandError::NoSuchKey)?;
     cx.changed(&from);

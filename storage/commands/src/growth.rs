@@ -113,8 +113,10 @@ fn check_pending(cx: &mut Context<'_>, args: &Args<'_>, limit: u64) -> Result<()
     let streams = words.len() / 2;
     let is_full = |at: usize| {
         let key = cx.key(args.at(at));
-        let groups =
-            cx.database_of(&key).get(&key).and_then(|entry| Some(Stream::of(&*entry.collection()?)?.groups.bytes()));
+        let groups = cx
+            .database_of(&key)
+            .get(&key)
+            .and_then(|entry| Some(Stream::of(&*entry.plain_collection()?)?.groups.bytes()));
         groups.is_some_and(|bytes| bytes as u64 > limit)
     };
     if words.take(streams).filter(|at| args.at(at + streams) == b">").any(is_full) {

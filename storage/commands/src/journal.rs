@@ -51,6 +51,7 @@ impl Scratch {
             no_touch: true,
             origin: Origin::Replay,
             discarded: &mut Vec::new(),
+            copy: None,
             shards: &mut self.shards,
         };
         if execute(command, &mut cx, args, None) {

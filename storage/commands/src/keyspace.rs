@@ -73,7 +73,7 @@ pub fn randomkey(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandEr
         let (key, now_ms) = (cx.key(&key), cx.expiry_clock());
         cx.load(&key, Need::Head)?;
         let is_taken = if cx.expires_unnamed_keys() {
-            cx.peek(&key).is_some()
+            cx.peek_stored(&key).is_some()
         } else {
             let expires_at = cx.database_of(&key).get(&key).and_then(|entry| entry.expires_at());
             draw >= DRAWS_MAX || expires_at.is_none_or(|at| at > now_ms)
@@ -237,7 +237,7 @@ fn drop_expired_watched(cx: &mut Context<'_>, database: usize, arriving: usize) 
     cx.in_database(arriving, |cx| {
         for bytes in &watched {
             let key = cx.key(bytes);
-            cx.peek(&key);
+            cx.peek_stored(&key);
         }
     });
 }

@@ -35,7 +35,7 @@ pub fn help(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandError> 
 /// Applies `of` to the entry named by argument 2.
 fn describe<T>(cx: &mut Context<'_>, args: &Args<'_>, of: impl FnOnce(EntryRef<'_>) -> T) -> Option<T> {
     let key = cx.key(args.at(2));
-    cx.inspect_untold(&key).map(of)
+    cx.inspect_untold(&key).map(|entry| of(entry.expand().view()))
 }
 
 /// `OBJECT ENCODING key`: the name of the representation, or null.

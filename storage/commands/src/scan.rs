@@ -149,7 +149,7 @@ impl ScanCall {
                 let key = cx.key(key);
                 // The timer removes a key that cannot be read now.
                 if cx.load(&key, Need::Head).is_ok() {
-                    cx.peek(&key);
+                    cx.peek_stored(&key);
                 }
             }
         }

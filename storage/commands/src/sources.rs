@@ -1,11 +1,12 @@
 //! Borrows several collections at once, from any shards.
 //!
 //! A context gives access to one shard at a time. So the collections' pointers are taken out of their entries for the
-//! command and put back afterwards. No element is copied.
+//! command and put back afterwards. No element is copied, except those of a shrunk key, which stays as it is.
 
 use crate::context::Context;
 use simurgh_protocol::CommandError;
 use simurgh_values::collection::Collection;
+use simurgh_values::entry::Expanded;
 use simurgh_values::primitives::key_hash::Key;
 use std::collections::BTreeMap;
 
@@ -37,15 +38,19 @@ pub(crate) fn with_collections<'k, R>(
     for bytes in keys.clone() {
         places.entry(bytes).or_insert_with(|| {
             let key: Key<'k> = cx.key(bytes);
-            let collection = cx.database_of(&key).occupied(&key)?.borrow_collection()?;
-            taken.push((key, collection));
+            let found = cx.database_of(&key).found(&key)?;
+            taken.push(match found.stored().expand() {
+                Expanded::Copied(copy) => (None, copy.into_collection()?),
+                Expanded::Stored(_) => (Some(key), found.plain()?.borrow_collection()?),
+            });
             Some(taken.len() - 1)
         });
     }
     let place = |bytes| places.get(bytes).copied().flatten();
     let collections: Vec<Option<&Collection>> = keys.map(|bytes| place(bytes).map(|at: usize| &taken[at].1)).collect();
     let result = with(cx, &collections);
-    for (key, collection) in taken {
+    for (lender, collection) in taken {
+        let Some(key) = lender else { continue };
         let mut entry = cx.database_of(&key).occupied(&key).expect("the shard stayed held");
         entry.put_collection(collection);
     }

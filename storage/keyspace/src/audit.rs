@@ -8,7 +8,7 @@ use crate::expiry_index::ExpiryItem;
 use crate::key_sizes::{KeySizes, bin_of};
 use crate::shard::Shard;
 use simurgh_values::collection::Collection;
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use simurgh_values::primitives::key_hash::{BucketKey, KeyHasher};
 use simurgh_values::tables::slot_table::SlotTable;
 use std::collections::BTreeSet;
@@ -167,7 +167,7 @@ impl<'a> Recount<'a> {
         if holds { Ok(()) } else { Err(AuditError::Database { database: self.number, figure }) }
     }
 
-    fn damaged(&self, entry: EntryRef<'_>, damage: KeyDamage) -> AuditError {
+    fn damaged(&self, entry: StoredRef<'_>, damage: KeyDamage) -> AuditError {
         AuditError::Key { database: self.number, key: entry.key().to_vec(), damage }
     }
 
@@ -206,11 +206,12 @@ impl<'a> Recount<'a> {
         Ok(expiring)
     }
 
-    fn count_entry(&mut self, slot: usize, entry: EntryRef<'_>) -> Result<(), KeyDamage> {
+    fn count_entry(&mut self, slot: usize, entry: StoredRef<'_>) -> Result<(), KeyDamage> {
         let database = self.database;
-        let key = self.hasher.key(entry.key());
+        let name = entry.key();
+        let key = self.hasher.key(&name);
         let found = database.get(&key).ok_or(KeyDamage::Misplaced)?;
-        if !std::ptr::eq(found.key(), entry.key()) {
+        if !std::ptr::eq(found.key_area(), entry.key_area()) {
             return Err(KeyDamage::Repeated);
         }
         if let Some(at) = entry.expires_at() {
@@ -219,10 +220,11 @@ impl<'a> Recount<'a> {
             }
             self.expiries.push(ExpiryItem::new(at, key.hash));
         }
-        if let Some(collection) = entry.collection() {
+        let plain = entry.expand();
+        if let Some(collection) = plain.view().collection() {
             self.count_collection(key.hash, &collection)?;
         }
-        if !database.labels.has_indexed(entry) {
+        if !database.labels.has_indexed(plain.view()) {
             return Err(KeyDamage::UnindexedLabels);
         }
         if let Some(sizes) = &database.prefix_sizes {
@@ -231,7 +233,7 @@ impl<'a> Recount<'a> {
         self.keys += 1;
         self.bytes += entry.memory();
         self.unwritten += usize::from(entry.snapshot_mark() != database.snapshot.mark_for(&database.entries, key.hash));
-        self.sizes.add(bin_of(entry));
+        self.sizes.add(bin_of(plain.view().into()));
         self.work += 1;
         Ok(())
     }
@@ -309,7 +311,7 @@ impl<'a> Recount<'a> {
     fn stale_item(&self, bucket: BucketKey, figure: Figure) -> AuditError {
         let mut error = AuditError::Database { database: self.number, figure };
         self.database.for_each(|entry| {
-            if BucketKey::of(self.hasher.key(entry.key()).hash) == bucket {
+            if BucketKey::of(self.hasher.key(&entry.key()).hash) == bucket {
                 error = self.damaged(entry, KeyDamage::StaleExpiry);
             }
         });

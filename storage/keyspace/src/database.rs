@@ -8,6 +8,7 @@
 //! | `SnapshotState` | which entries a snapshot still wants |
 //! | `SeriesLabels` | the labels of time series |
 //! | `PartSizes`, `PrefixSizes` | the sizes of values, and the memory of users |
+//! | `Shrinker` | the keys that are about to shrink, or stay plain |
 //! | `ColdKeys` | what is known of the keys in a storage engine |
 //! | `Feed` | the changes for search indexes |
 //!
@@ -24,6 +25,7 @@ use crate::key_sizes::{Bin, KeySizes, PartSizes, bin_of};
 use crate::labels::{SeriesLabels, labels_of};
 use crate::prefix_sizes::PrefixSizes;
 use crate::recently_evicted::RecentlyEvicted;
+use crate::shrinking::Shrinker;
 use crate::snapshot::SnapshotState;
 use simurgh_formats::engine::counts::KeyCounts;
 use simurgh_formats::rdb::value::LoadedValue;
@@ -65,6 +67,7 @@ pub struct Database {
     pub(crate) feed: Option<Box<Feed>>,
     pub labels: SeriesLabels,
     pub(crate) recently_evicted: RecentlyEvicted,
+    pub(crate) shrinker: Shrinker,
 }
 
 impl std::fmt::Debug for Database {
@@ -222,8 +225,10 @@ impl Database {
         self.expiries.count_tables(&self.entries);
     }
 
-    /// Adds an entry whose key is not there.
+    /// Adds a plain entry whose key is not there.
     pub fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
+        let is_pending = self.note_new_entry(entry.view(), key.hash);
+        let is_filled = is_pending && !entry.view().collection().is_some_and(|collection| collection.is_void());
         if let Some(cold) = &mut self.cold {
             cold.note_insertion(key, entry.view());
             // A cold series may be overwritten without a read.
@@ -242,7 +247,7 @@ impl Database {
         if let Some(sizes) = &mut self.prefix_sizes {
             sizes.resize(slot, key.bytes, (0, memory), false);
         }
-        self.recount(None, bin_of(entry.view()));
+        self.recount(None, bin_of(entry.stored()));
         if let Some(collection) = entry.view().collection() {
             self.inner_expiries.insert(&collection, key.hash);
             self.labels.insert(&collection, key.bytes, &mut self.bytes);
@@ -260,6 +265,9 @@ impl Database {
         if is_crowded && slot < self.entries.slots.len() && self.entries.tables.is_dense() {
             self.split_slot(slot);
         }
+        if is_filled {
+            self.shrink_if_eager();
+        }
     }
 
     /// Moves the entries of a slot into parts, with all that is counted by table.
@@ -269,10 +277,10 @@ impl Database {
         self.expiries.add_tables(&self.entries);
         self.bytes -= whole.bytes();
         whole.drain_hashed(|hash, entry| {
-            let (part, view) = (self.entries.tables.index_of(slot, hash), entry.view());
+            let (part, view) = (self.entries.tables.index_of(slot, hash), entry.stored());
             if let Some(sizes) = &mut self.prefix_sizes {
-                sizes.resize(slot, view.key(), (view.memory(), 0), true);
-                sizes.resize(part, view.key(), (0, view.memory()), false);
+                sizes.resize(slot, &view.key(), (view.memory(), 0), true);
+                sizes.resize(part, &view.key(), (0, view.memory()), false);
             }
             if view.expires_at().is_some() {
                 self.expiries.count(&self.entries, slot, false);
@@ -286,7 +294,7 @@ impl Database {
 
     /// Follows an edit that has changed the labels of the key's series.
     pub fn relabel(&mut self, key: &Key<'_>) {
-        let labels = self.get(key).and_then(labels_of).unwrap_or_default();
+        let labels = self.get_plain(key).and_then(labels_of).unwrap_or_default();
         self.labels.set(key.bytes, &labels, &mut self.bytes);
     }
 
@@ -301,8 +309,8 @@ impl Database {
     ) -> bool {
         for _ in 0..limit {
             let Some(item) = self.expiries.index.first().filter(|item| item.at <= now_ms) else { return false };
-            let key = self.entries.key_of(item).expect("each item of the index has its key").to_vec();
-            self.occupied(&hasher.key(&key)).expect("the key was found just now").remove();
+            let key = self.entries.key_of(item).expect("each item of the index has its key");
+            self.found(&hasher.key(&key)).expect("the key was found just now").remove();
             removed(key);
         }
         self.expiries.index.first().is_some_and(|item| item.at <= now_ms)

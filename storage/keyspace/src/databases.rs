@@ -8,6 +8,7 @@ use crate::cold::Tier;
 use crate::database::Database;
 use crate::part_figures::PartFigures;
 use crate::prefix_sizes::PrefixSizes;
+use crate::shrinking::{Library, Shrinker};
 use simurgh_protocol::acl::PrefixCounters;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -45,6 +46,7 @@ pub struct Databases {
     /// In debug builds: a database may have changed since the audit last asked.
     was_opened: bool,
     tier: Option<Arc<Tier>>,
+    library: Option<Arc<Library>>,
 }
 
 /// When the first key and the first hash field of a database expire.
@@ -63,10 +65,12 @@ impl Expiries {
 
 impl Databases {
     /// `count` empty databases over these slots.
-    pub fn new(count: usize, slots: Range<usize>, tier: Option<Arc<Tier>>) -> Self {
+    pub fn new(count: usize, slots: Range<usize>, tier: Option<Arc<Tier>>, library: Option<Arc<Library>>) -> Self {
         let empty = || Database::new(slots.clone()).over(tier.as_ref());
+        let mut open = Box::new(empty());
+        open.shrinker = Shrinker::new(library.as_ref(), 0);
         Self {
-            open: Box::new(empty()),
+            open,
             open_number: 0,
             open_indexed: Expiries::default(),
             parked: (0..count).map(|_| None).collect(),
@@ -82,6 +86,7 @@ impl Databases {
             prefixes_counted: 0,
             was_opened: false,
             tier,
+            library,
         }
     }
 
@@ -143,6 +148,17 @@ impl Databases {
         self.parked.swap(from, to);
         self.parked_figures.take();
         (self.open_number, self.prefixes_counted) = (to, 0);
+        self.open.shrinker.database = to;
+        if let Some(moved) = &mut self.parked[from] {
+            moved.shrinker.database = from;
+        }
+    }
+
+    /// What was learned of the databases that `is_gone` must not serve their next keys.
+    pub(crate) fn forget_kinds(&self, is_gone: impl Fn(usize) -> bool) {
+        if let Some(library) = &self.library {
+            library.forget(is_gone);
+        }
     }
 
     fn list_open(&mut self, is_listed: bool) {
@@ -161,6 +177,7 @@ impl Databases {
     fn fresh(&self, number: usize) -> Database {
         let new = if number < DENSE { Database::new } else { Database::sparse };
         let mut fresh = new(self.empty.slots()).over(self.tier.as_ref());
+        fresh.shrinker = Shrinker::new(self.library.as_ref(), number);
         PrefixSizes::follow(&mut fresh.prefix_sizes, &fresh.entries, &self.prefixes);
         fresh
     }

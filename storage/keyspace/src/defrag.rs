@@ -64,7 +64,7 @@ impl Database {
         (mut inside, elements): (RelocationCursor, u64),
         relocation: &mut Relocation,
     ) -> Option<RelocationCursor> {
-        let mut entry = self.resident(key)?;
+        let mut entry = self.found_resident(key)?.plain()?;
         let mut collection = entry.borrow_collection()?;
         let (before, mut steps) = (relocation.hits + relocation.misses, 0);
         let next = loop {

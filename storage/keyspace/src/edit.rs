@@ -41,11 +41,11 @@ impl<T: CollectionKind> DerefMut for Edit<'_, T> {
 
 impl<T> Drop for Edit<'_, T> {
     fn drop(&mut self) {
-        let (Some(mut entry), Some(collection)) = (self.entry.take(), self.collection.take()) else { return };
+        let (Some(entry), Some(collection)) = (self.entry.take(), self.collection.take()) else { return };
         if collection.is_void() {
             entry.remove();
         } else {
-            entry.put_collection(collection);
+            entry.end_edit(collection);
         }
     }
 }

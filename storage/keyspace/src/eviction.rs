@@ -17,7 +17,7 @@ use crate::recently_evicted::RecentlyEvicted;
 use crate::shard::Shard;
 use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_values::access::{AccessPolicy, cost_per_hit, idle_seconds};
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use simurgh_values::primitives::key_hash::{Key, KeyHasher};
 use simurgh_values::primitives::random::Random;
 
@@ -73,8 +73,8 @@ pub struct Victim {
 }
 
 impl Victim {
-    fn new((database, entry): (usize, EntryRef<'_>), rank: u64) -> Self {
-        Self { database, key: entry.key().to_vec(), rank }
+    fn new((database, entry): (usize, StoredRef<'_>), rank: u64) -> Self {
+        Self { database, key: entry.key().into_owned(), rank }
     }
 }
 
@@ -167,7 +167,7 @@ impl Eviction<'_> {
     pub fn evict(&self, shard: &mut Shard, number: usize, key: &Key<'_>, effects: &mut Effects) -> Option<usize> {
         let database = shard.database_mut(number);
         let before = database.bytes();
-        database.resident(key)?.remove();
+        database.found_resident(key)?.remove();
         let freed = before.saturating_sub(database.bytes());
         shard.stats.evicted += 1;
         shard.key_lost(number, key.bytes, effects.lazy_free.eviction, effects);
@@ -182,7 +182,7 @@ impl Eviction<'_> {
         self.judge_use(KeyUse {
             access: entry.access(),
             expires_at: entry.expires_at(),
-            data_bytes: stored_bytes_of(entry),
+            data_bytes: stored_bytes_of(entry.expand().view()),
         })
     }
 
@@ -284,13 +284,13 @@ impl Eviction<'_> {
         found
     }
 
-    fn candidate(&self, database: usize, entry: EntryRef<'_>) -> Candidate {
-        let hash = self.hasher.key(entry.key()).hash;
+    fn candidate(&self, database: usize, entry: StoredRef<'_>) -> Candidate {
+        let hash = entry.with_key(|key| self.hasher.key(key).hash);
         Candidate { database, hash, access: entry.access(), bytes: self.size_of(entry), expires_at: entry.expires_at() }
     }
 
     /// The size of a collection lies outside its entry, so it is read only for a policy that needs it.
-    fn size_of(&self, entry: EntryRef<'_>) -> u64 {
+    fn size_of(&self, entry: StoredRef<'_>) -> u64 {
         if self.policy.is_density() { entry.memory() as u64 } else { 0 }
     }
 
@@ -310,7 +310,7 @@ impl Eviction<'_> {
         Some((number, rank))
     }
 
-    fn draw<'s>(&self, shard: &'s Shard, random: &mut Random) -> Option<(usize, EntryRef<'s>)> {
+    fn draw<'s>(&self, shard: &'s Shard, random: &mut Random) -> Option<(usize, StoredRef<'s>)> {
         let (number, rank) = self.draw_rank(shard, random)?;
         let database = shard.database(number);
         Some((
@@ -325,7 +325,7 @@ impl Eviction<'_> {
         shard: &'s Shard,
         random: &mut Random,
         count: usize,
-        sample: &mut Vec<EntryRef<'s>>,
+        sample: &mut Vec<StoredRef<'s>>,
     ) -> Option<usize> {
         let (number, first) = self.draw_rank(shard, random)?;
         let database = shard.database(number);

@@ -48,7 +48,7 @@ fn expire_visible(shard: &mut Shard, now_ms: i64, limit: usize, events: Class, e
             .take_while(|item| item.at <= now_ms)
             .take(HIDDEN_PASSED_MAX.saturating_add(limit));
         let visible = items.filter(|item| !shard.hidden.has_hash(item.bucket.partial_hash()));
-        let keys = visible.filter_map(|item| Some((number, database.entries.key_of(item)?.to_vec())));
+        let keys = visible.filter_map(|item| Some((number, database.entries.key_of(item)?)));
         due.extend(keys.take(limit - due.len()));
     }
     // Equal items lead to the same key.
@@ -63,7 +63,7 @@ fn expire_visible(shard: &mut Shard, now_ms: i64, limit: usize, events: Class, e
 /// Removes an expired key, records that, and tells clients that watch, cache or await the key.
 #[cold]
 pub fn remove_expired(shard: &mut Shard, effects: &mut Effects, events: Class, database: usize, key: &Key<'_>) {
-    if let Some(entry) = shard.database_mut(database).occupied(key) {
+    if let Some(entry) = shard.database_mut(database).found(key) {
         entry.remove();
     }
     shard.stats.expired += 1;

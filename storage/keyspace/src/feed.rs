@@ -7,10 +7,9 @@ use crate::cold::{LoadError, Need};
 use crate::discarded::Discarded;
 use crate::effects::{Effects, deletion};
 use crate::notify::Class;
-use crate::occupied::Occupied;
 use crate::shard::Shard;
 use simurgh_protocol::knobs::Knob;
-use simurgh_values::entry::{Encoding, EntryRef};
+use simurgh_values::entry::{EntryRef, Expanded, StoredRef};
 use simurgh_values::primitives::key_hash::{Key, SLOTS};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -55,8 +54,8 @@ pub struct Feed {
 impl Feed {
     /// Notes that an entry is about to change or to be removed.
     #[inline(never)]
-    pub(crate) fn note_change(&mut self, hash: u64, old: EntryRef<'_>) {
-        self.note(&Key { bytes: old.key(), hash }, Some(old), old.encoding() == Encoding::Collection);
+    pub(crate) fn note_change(&mut self, hash: u64, old: StoredRef<'_>) {
+        self.note(&Key { bytes: &old.key(), hash }, Some(old), old.type_name() != "string");
     }
 
     /// Notes a new entry. With an engine, it may replace a key that was never read.
@@ -65,10 +64,12 @@ impl Feed {
         self.note(key, None, has_engine);
     }
 
-    fn note(&mut self, key: &Key<'_>, old: Option<EntryRef<'_>>, may_be_indexed: bool) {
+    fn note(&mut self, key: &Key<'_>, old: Option<StoredRef<'_>>, may_be_indexed: bool) {
         if !self.coverage.covers(key.bytes) || self.noted.contains_key(key.bytes) {
             return;
         }
+        let plain = old.filter(|_| !self.keepers.is_empty()).map(StoredRef::expand);
+        let old = plain.as_ref().map(Expanded::view);
         self.keepers.retain(|keeper| keeper.upgrade().inspect(|keeper| keeper.keep(key.bytes, old)).is_some());
         self.noted.insert(key.bytes.into(), NotedKey { hash: key.hash, may_be_indexed });
     }
@@ -145,9 +146,8 @@ impl Shard {
             let key = self.hasher.key(name);
             let database = self.database_mut(INDEXED_DATABASE);
             database.load(&key, Need::Head)?;
-            let Some(mut entry) = database.occupied(&key).map(Occupied::take) else { continue };
-            discarded.extend(entry.take_collection().map(Discarded::Collection));
-            entry.free();
+            let Some(entry) = database.found(&key) else { continue };
+            discarded.extend(entry.remove_keeping_collection().map(Discarded::Collection));
             self.key_changed(INDEXED_DATABASE, name);
             effects.touch(INDEXED_DATABASE, name);
             effects.change();

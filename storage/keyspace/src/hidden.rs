@@ -5,7 +5,7 @@
 
 use crate::shard::Shard;
 use simurgh_protocol::{HashSlot, SlotSet};
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use simurgh_values::primitives::key_hash::{cluster_slot_at, slot_of};
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ impl Shard {
     }
 
     /// The entry with this rank among those that clients see.
-    pub fn nth_visible(&self, database: usize, mut rank: usize) -> Option<EntryRef<'_>> {
+    pub fn nth_visible(&self, database: usize, mut rank: usize) -> Option<StoredRef<'_>> {
         let database = self.database(database);
         if !self.hidden.any() {
             return database.entries.nth(rank);

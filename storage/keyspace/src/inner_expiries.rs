@@ -66,7 +66,7 @@ impl InnerExpiries {
 fn key_of(entries: &Entries, (at, hash): (i64, u64), expiry_of: fn(&Collection) -> Option<i64>) -> Option<Vec<u8>> {
     let mut found = None;
     entries.table(hash)?.scan_hash(hash, |entry| {
-        if entry.collection().and_then(|collection| expiry_of(&collection)) == Some(at) {
+        if entry.plain_collection().and_then(|collection| expiry_of(&collection)) == Some(at) {
             found = Some(entry.key().to_vec());
         }
     });

@@ -2,7 +2,7 @@
 
 use crate::entries::{Entries, GROUP, group_of_rank};
 use crate::expiry_index::{ExpiryIndex, ExpiryItem};
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use simurgh_values::tables::slot_table::SlotTable;
 
 /// In a larger table, [`KeyExpiries::nth`] does not count keys, because that would read them all.
@@ -63,7 +63,7 @@ impl KeyExpiries {
 
     /// The key that expires first, and when.
     pub fn soonest(&self, entries: &Entries) -> Option<(i64, Vec<u8>)> {
-        self.index.iter().find_map(|item| Some((item.at, entries.key_of(item)?.to_vec())))
+        self.index.iter().find_map(|item| Some((item.at, entries.key_of(item)?)))
     }
 
     /// Appends the key with this rank, among all or those that expire, and up to `count - 1` of the next ranks. Keys lie in the order
@@ -74,7 +74,7 @@ impl KeyExpiries {
         rank: usize,
         only_expiring: bool,
         count: usize,
-        sample: &mut Vec<EntryRef<'a>>,
+        sample: &mut Vec<StoredRef<'a>>,
     ) {
         let groups = if only_expiring { &self.by_group } else { &entries.groups };
         let end = sample.len() + count;
@@ -87,7 +87,7 @@ impl KeyExpiries {
                 continue;
             }
             let (first, wanted) = (std::mem::take(&mut skipped), end - sample.len());
-            let expires = |entry: EntryRef<'_>| entry.expires_at().is_some();
+            let expires = |entry: StoredRef<'_>| entry.expires_at().is_some();
             if counted == table.len() {
                 table.prefetch_ranks(first, wanted, |entry| sample.push(entry.view()));
             } else if table.len() > COUNTED_KEYS_MAX {
@@ -105,7 +105,7 @@ impl KeyExpiries {
     /// The key with an expiry that has `rank` others with one before it, in no particular order; every such key has one rank
     /// below the length of the index. In a large table the rank only chooses where the search begins.
     #[must_use]
-    pub fn nth<'a>(&self, entries: &'a Entries, rank: usize) -> Option<EntryRef<'a>> {
+    pub fn nth<'a>(&self, entries: &'a Entries, rank: usize) -> Option<StoredRef<'a>> {
         let (table, rank) = self.table_of_rank(entries, rank)?;
         if table.len() > COUNTED_KEYS_MAX {
             return table.find_from(rank, |entry| entry.expires_at().is_some());

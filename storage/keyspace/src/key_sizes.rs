@@ -6,7 +6,8 @@
 
 use crate::cold::Stub;
 use simurgh_values::collection::Collection;
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
+use simurgh_values::shrinking::Shape;
 
 /// Bin 0 is for empty values, bin n for sizes from 2^(n-1) on; the last has all beyond.
 const BINS: usize = 42;
@@ -37,7 +38,8 @@ impl Default for KeySizes {
 
 /// Where a value is counted, if it is.
 #[inline]
-pub(crate) fn bin_of(entry: EntryRef<'_>) -> Option<Bin> {
+pub(crate) fn bin_of(entry: StoredRef<'_>) -> Option<Bin> {
+    let Some(entry) = entry.plain() else { return bin_of_shrunk(entry) };
     let (kind, size) = match entry.string() {
         Ok(value) => (0, value.text_length()),
         Err(_) => match &*entry.collection()? {
@@ -49,8 +51,25 @@ pub(crate) fn bin_of(entry: EntryRef<'_>) -> Option<Bin> {
             other @ Collection::Extension(_) => return Stub::in_collection(other)?.bin,
         },
     };
-    let bin = size.checked_ilog2().map_or(0, |power| (power as usize + 1).min(BINS - 1));
-    Some((kind, bin as u8))
+    Some(bin_for(kind, size))
+}
+
+fn bin_of_shrunk(entry: StoredRef<'_>) -> Option<Bin> {
+    let (table, size) = entry.shrunk_size()?;
+    let kind = match table.shape {
+        Shape::String => 0,
+        Shape::List => 1,
+        Shape::Set => 2,
+        Shape::SortedSet => 3,
+        Shape::Hash => 4,
+        Shape::Stream | Shape::Extension { .. } => return None,
+    };
+    Some(bin_for(kind, size))
+}
+
+#[inline]
+fn bin_for(kind: u8, size: usize) -> Bin {
+    (kind, size.checked_ilog2().map_or(0, |power| (power as usize + 1).min(BINS - 1)) as u8)
 }
 
 impl KeySizes {

@@ -30,6 +30,7 @@ pub mod part_figures;
 mod prefix_sizes;
 mod recently_evicted;
 pub mod shard;
+pub mod shrinking;
 mod slot_keys;
 pub mod snapshot;
 mod tables;

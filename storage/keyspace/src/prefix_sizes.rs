@@ -6,7 +6,7 @@
 use crate::entries::Entries;
 use crate::shard::Shard;
 use simurgh_protocol::acl::{PrefixCounter, PrefixCounters};
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ impl PrefixSizes {
     }
 
     /// Adds an entry to the sums of the shares that should have counted it.
-    pub fn recount(&self, slot: usize, entry: EntryRef<'_>, sums: &mut [usize]) {
+    pub fn recount(&self, slot: usize, entry: StoredRef<'_>, sums: &mut [usize]) {
         for (share, sum) in self.0.iter().zip(sums) {
             if slot < share.counted_slots && entry.key().starts_with(share.counter.prefix()) {
                 *sum += entry.memory();
@@ -118,7 +118,7 @@ impl PrefixSizes {
             }
             *budget = budget.saturating_sub(table.len());
             table.for_each(|entry| {
-                self.for_each_of(entry.key(), |share| {
+                self.for_each_of(&entry.key(), |share| {
                     share.bytes += if slot < share.counted_slots { 0 } else { entry.memory() }
                 });
             });

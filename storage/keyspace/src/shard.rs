@@ -11,6 +11,7 @@ use crate::eviction::Pool;
 use crate::hidden::HiddenSlots;
 use crate::key_map::KeyMap;
 use crate::part_figures::PartFigures;
+use crate::shrinking::Library;
 use crate::wait_queues::WaitQueues;
 use crate::watch::WatchedKey;
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
@@ -31,6 +32,8 @@ pub struct Layout {
     pub hasher: KeyHasher,
     /// The storage engine, if there is one.
     pub tier: Option<Arc<Tier>>,
+    /// What has been learned of the data.
+    pub library: Arc<Library>,
     /// The clock of the `*-density` policies, which all shards share.
     pub turnover: Arc<Turnover>,
     /// The work of the writes to vector sets since the last rewrite, in steps of about 30 ns. Their records are short, but slow to replay.
@@ -41,7 +44,8 @@ impl Layout {
     /// A layout with all data in memory.
     #[must_use]
     pub fn new(shards: usize, databases: usize, hasher: KeyHasher) -> Self {
-        Self { shards, databases, hasher, tier: None, turnover: Arc::default(), replay_steps: Arc::default() }
+        let library = Arc::new(Library::new(hasher.clone(), shards));
+        Self { shards, databases, hasher, tier: None, library, turnover: Arc::default(), replay_steps: Arc::default() }
     }
 
     /// The shard that owns a slot.
@@ -134,7 +138,8 @@ impl Shard {
     /// An empty shard.
     #[must_use]
     pub fn new(index: usize, layout: &Layout) -> Self {
-        let databases = Databases::new(layout.databases, layout.slots_of(index), layout.tier.clone());
+        let library = layout.tier.is_none().then(|| layout.library.clone());
+        let databases = Databases::new(layout.databases, layout.slots_of(index), layout.tier.clone(), library);
         Self {
             index,
             databases,
@@ -239,6 +244,7 @@ impl Shard {
         }
         if one != other {
             self.keeping_feed(|shard| shard.databases.swap(one, other));
+            self.databases.forget_kinds(|number| number == one || number == other);
         }
     }
 
@@ -246,12 +252,14 @@ impl Shard {
     /// stays with the shard instead.
     pub fn flush_database(&mut self, database: usize) -> Option<Database> {
         let taken = self.take_database(database);
+        self.databases.forget_kinds(|number| number == database);
         taken.space().into_iter().for_each(|space| space.note_flush());
         self.detach(taken)
     }
 
     /// Puts another content in place of a database's, which comes back as from a flush.
-    pub fn replace_database(&mut self, database: usize, content: Database) -> Option<Database> {
+    pub fn replace_database(&mut self, database: usize, mut content: Database) -> Option<Database> {
+        content.shrinker.database = database;
         let taken = self.take_database(database);
         self.keeping_feed(|shard| *shard.database_mut(database) = content);
         self.invalidate_watches_of(database, None);
@@ -262,7 +270,7 @@ impl Shard {
     #[must_use]
     pub fn shares_key(&self, database: usize, content: &Database, hasher: &KeyHasher) -> bool {
         let (database, mut found) = (self.databases.get(database), false);
-        content.for_each(|entry| found |= database.get(&hasher.key(entry.key())).is_some());
+        content.for_each(|entry| found |= database.get(&hasher.key(&entry.key())).is_some());
         found
     }
 
@@ -276,7 +284,7 @@ impl Shard {
         for bytes in &keys {
             let key = hasher.key(bytes);
             let Some(entry) = content.occupied(&key).map(|occupied| occupied.take()) else { continue };
-            if let Some(before) = self.database_mut(database).occupied(&key) {
+            if let Some(before) = self.database_mut(database).found(&key) {
                 before.remove();
             }
             self.database_mut(database).insert_entry(&key, entry);

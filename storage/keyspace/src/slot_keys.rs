@@ -44,9 +44,8 @@ impl Shard {
         }
         for name in &names {
             let key = self.hasher.key(name);
-            let mut entry = self.database_mut(number).occupied(&key).expect("the key was listed just now").take();
-            discarded.extend(entry.take_collection().map(Discarded::Collection));
-            entry.free();
+            let entry = self.database_mut(number).found(&key).expect("the key was listed just now");
+            discarded.extend(entry.remove_keeping_collection().map(Discarded::Collection));
             self.key_changed(number, name);
             effects.lose(number, name);
             if self.is_awaited(number, name) {

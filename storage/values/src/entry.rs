@@ -2,6 +2,7 @@
 //!
 //! The value area of a string is its bytes or eight bytes of integer; that of any other type is the word of a [`Collection`], which
 //! leads to everything else and is not aligned (`collection_word.rs`). Some strings lie outside the entry (`outside.rs`).
+//! Key and value may be shrunk (`shrunk.rs`). So a table lends an entry as a [`StoredRef`], and only a plain one is an [`EntryRef`].
 //!
 //! One pointer leads from the table to everything a GET needs, and a key without an expiry pays nothing for those that
 //! have one. Allocations are whole size classes, so a value can change its length within the class without
@@ -11,14 +12,19 @@
 //!
 //! * **Layout**: an [`Entry`] alone owns an allocation of `size_class(size())` bytes, whose first `size()` are initialised.
 //! * **Encoding**: the header names a collection type only while the value area is the owning word of such a collection. It says
-//!   `Shared` only while that area is an owning `Box<SharedBytes>`, and `Separate` or `Compressed` only while it is an owning `Box<[u8]>`.
+//!   `Shared` only while that area is an owning `Box<SharedBytes>`, and `Separate` only while it is an owning `Box<[u8]>`.
+//!   It names a shrunk form only while that area begins with a table's number that the entry owns.
 #![allow(unsafe_code)]
 
 mod header;
 mod outside;
+mod shrunk;
+mod stored;
 mod view;
 
 pub(crate) use header::EXPIRY;
+pub use shrunk::{PlainCopy, Shrinkable};
+pub use stored::{Expanded, StoredRef};
 pub use view::EntryRef;
 
 use crate::collection::Collection;
@@ -62,10 +68,8 @@ pub enum Encoding {
     Shared = 3,
     /// A string in an allocation of its own, which it fills better. Clients see it as `raw`.
     Separate = 4,
-    /// A compressed string in an allocation of its own. Clients see it as `raw`.
-    Compressed = 5,
     /// A collection, which names its own representation.
-    Collection = 6,
+    Collection = 5,
 }
 
 impl Encoding {
@@ -76,7 +80,6 @@ impl Encoding {
             2 => Self::Embstr,
             3 => Self::Shared,
             4 => Self::Separate,
-            5 => Self::Compressed,
             _ => Self::Collection,
         }
     }
@@ -149,10 +152,11 @@ impl Entry {
         entry
     }
 
-    /// Frees a collection or a string outside the entry.
+    /// Frees a collection or a string outside the entry, or gives up the table of a shrunk one.
     #[inline]
     fn drop_indirect(&mut self) {
         if self.view().is_indirect() {
+            self.release_table();
             drop((self.take_collection(), self.take_outside()));
         }
     }
@@ -166,9 +170,6 @@ impl Entry {
         }
         if let Some(collection) = source.collection() {
             return Self::of_collection(key, (*collection).clone(), source.expires_at(), access);
-        }
-        if let Ok(StoredString::Compressed(compressed)) = source.string() {
-            return Self::of_outside(key, OutsideString::Compressed(compressed.0.into()), source.expires_at(), access);
         }
         let value = source.string().ok().and_then(StoredString::plain).expect("any other value is a plain string");
         Self::new(key, value, source.encoding(), source.expires_at(), access)
@@ -186,8 +187,8 @@ impl Entry {
                 dealloc(std::mem::replace(&mut self.0, moved).as_ptr(), layout(size));
             }
         }
-        if let Some(copy) = self.view().boxed().filter(|bytes| relocation.wants(bytes)).map(Box::from) {
-            self.put_outside(OutsideString::boxed_as(self.view().encoding(), copy), self.view().expires_at());
+        if let Some(copy) = self.view().separate().filter(|bytes| relocation.wants(bytes)).map(Box::from) {
+            self.put_outside(OutsideString::Separate(copy), self.view().expires_at());
         }
     }
 
@@ -243,7 +244,14 @@ impl Entry {
         self.0
     }
 
-    /// A view of the entry.
+    /// A view of the entry, which may be shrunk.
+    #[must_use]
+    #[inline]
+    pub fn stored(&self) -> StoredRef<'_> {
+        self.view().into()
+    }
+
+    /// A view of the entry, which is plain.
     #[must_use]
     #[inline]
     pub fn view(&self) -> EntryRef<'_> {
@@ -379,10 +387,9 @@ impl Entry {
         }
     }
 
-    /// Pads a byte string with zeros to `length`, and marks it `raw`. A compressed one becomes plain.
+    /// Pads a byte string with zeros to `length`, and marks it `raw`.
     pub fn grow_value(&mut self, length: usize) {
         assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
-        self.decompress();
         if self.grow_outside(length) {
             return;
         }
@@ -405,7 +412,7 @@ impl Entry {
         self.set_string_encoding(Encoding::Raw);
     }
 
-    /// The bytes of a value that is neither an integer nor compressed, to be changed in place.
+    /// The bytes of a value that is no integer, to be changed in place.
     pub fn value_bytes_mut(&mut self) -> &mut [u8] {
         let view = self.view();
         if view.is_indirect() {

@@ -1,6 +1,5 @@
 //! A stored string: an integer if the text is a canonical decimal number, otherwise bytes.
 
-use crate::compressed_string::CompressedRef;
 use crate::entry::{EXPIRY, Encoding};
 use crate::paged_string::PagedString;
 use simurgh_protocol::CommandError;
@@ -14,6 +13,9 @@ pub enum StringValue<'a> {
     /// A string kept as bytes.
     Bytes(&'a [u8]),
 }
+
+/// The first bytes of a HyperLogLog. Its readers change it in place too.
+pub const HYPERLOGLOG_MAGIC: &[u8] = b"HYLL";
 
 /// The longest string that Redis keeps beside its object header.
 const EMBSTR_MAX: usize = 44;
@@ -93,20 +95,18 @@ pub enum StoredString<'a> {
     Int(i64),
     /// A string kept as bytes.
     Bytes(&'a [u8]),
-    /// A string kept compressed. It is too long to be an integer.
-    Compressed(CompressedRef<'a>),
     /// A string in the pages of a storage engine. It is too long to be an integer.
     Paged(&'a PagedString),
 }
 
 impl<'a> StoredString<'a> {
-    /// The value, unless it is compressed or in pages.
+    /// The value, unless it is in pages.
     #[inline]
     pub fn plain(self) -> Option<StringValue<'a>> {
         match self {
             Self::Int(number) => Some(StringValue::Int(number)),
             Self::Bytes(bytes) => Some(StringValue::Bytes(bytes)),
-            Self::Compressed(_) | Self::Paged(_) => None,
+            Self::Paged(_) => None,
         }
     }
 
@@ -115,7 +115,7 @@ impl<'a> StoredString<'a> {
         match self {
             Self::Int(number) => with(itoa::Buffer::new().format(*number).as_bytes()),
             Self::Bytes(bytes) => with(bytes),
-            Self::Compressed(_) | Self::Paged(_) => with(&self.to_vec()),
+            Self::Paged(_) => with(&self.to_vec()),
         }
     }
 
@@ -125,9 +125,7 @@ impl<'a> StoredString<'a> {
         let within = |length: usize| range.start.min(length)..range.end.min(length);
         match self {
             Self::Paged(string) => with(&string.part(within(string.text_length()))),
-            Self::Int(_) | Self::Bytes(_) | Self::Compressed(_) => {
-                self.with_text(|text| with(&text[within(text.len())]))
-            }
+            Self::Int(_) | Self::Bytes(_) => self.with_text(|text| with(&text[within(text.len())])),
         }
     }
 
@@ -150,7 +148,6 @@ impl<'a> StoredString<'a> {
         match self {
             Self::Int(number) => StringValue::Int(*number).to_vec(),
             Self::Bytes(bytes) => bytes.to_vec(),
-            Self::Compressed(compressed) => compressed.text(),
             Self::Paged(string) => string.part(0..string.text_length()),
         }
     }
@@ -162,7 +159,6 @@ impl<'a> StoredString<'a> {
         match self {
             Self::Int(number) => StringValue::Int(*number).text_length(),
             Self::Bytes(bytes) => bytes.len(),
-            Self::Compressed(compressed) => compressed.text_length(),
             Self::Paged(string) => string.text_length(),
         }
     }

@@ -1,8 +1,13 @@
-//! `string-compression` saves memory, and changes nothing else that a client or a file shows.
+//! Data lies shrunk by default. That saves memory, and changes nothing else that a client or a file shows.
 
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, connect, info_number, run_background_job, start};
+use simurgh_tests::kit::{
+    ask, ask_ok, connect, info_field, info_number, read, run_background_job, send_pipeline, start, wait_for_info,
+    wait_until,
+};
 use simurgh_tests::resp::RespValue;
+use simurgh_tests::server::Server;
+use std::ops::Range;
 
 /// Each runs on a fresh copy of the document in `k`.
 const REQUESTS: &[&str] = &[
@@ -44,56 +49,188 @@ fn document() -> String {
     format!("[{}]", (0..40).map(item).collect::<Vec<_>>().join(","))
 }
 
-#[track_caller]
-fn assert_compressed(client: &mut TestClient, key: &str) {
-    assert_eq!(ask(client, &["GET", key]), document());
-    let bytes: usize = ask(client, &["MEMORY", "USAGE", key]).parse().unwrap();
-    assert!(bytes < document().len() / 2, "{key} takes {bytes} bytes");
+/// Each changes or reads a collection of [`fill_collections`].
+const COLLECTION_REQUESTS: &[&str] = &[
+    "HGETALL hash",
+    "HSET hash more 1",
+    "HPEXPIREAT hash 99999999999999 FIELDS 1 more",
+    "SUNION set numbers",
+    "SINTERSTORE both set set",
+    "SMOVE numbers set 7",
+    "ZUNION 2 ranks set WITHSCORES",
+    "ZINCRBY ranks 2 item-3",
+    "LMOVE short long LEFT RIGHT",
+    "LRANGE long 0 -1",
+    "LSET long 150 changed",
+    "LINSERT long BEFORE changed inserted",
+    "LREM long 0 inserted",
+    "LTRIM long 70 -70",
+    "LPOP long 30",
+    "SORT long ALPHA LIMIT 5 5",
+    "XRANGE stream 40 60",
+    "XREVRANGE stream + - COUNT 50",
+    "XDEL stream 50-0",
+    "XRANGE stream 48 52",
+    "XREADGROUP GROUP readers first COUNT 100 STREAMS stream >",
+    "XTRIM stream MAXLEN 120",
+    "XRANGE stream - +",
+    "JSON.NUMINCRBY document $[3].quantity 1",
+    "JSON.GET document $[3]",
+    "MOVE ranks 1",
+    "COPY long copy",
+    "RENAME set other:set",
+    "SWAPDB 0 1",
+    "KEYS r*",
+    "SWAPDB 0 1",
+    "DEBUG RELOAD",
+];
+
+fn fill_collections(client: &mut TestClient) {
+    for number in 1..=300 {
+        let item = format!("item-{number}");
+        ask_ok(client, &["RPUSH", "long", &item.repeat(5)]);
+        ask_ok(client, &["XADD", "stream", &format!("{number}-0"), "name", &item.repeat(5)]);
+        if number <= 20 {
+            ask_ok(client, &["HSET", "hash", &item, &item.repeat(number)]);
+            ask_ok(client, &["SADD", "set", &item]);
+            ask_ok(client, &["SADD", "numbers", &number.to_string()]);
+            ask_ok(client, &["ZADD", "ranks", &number.to_string(), &item]);
+            ask_ok(client, &["RPUSH", "short", &item]);
+        }
+    }
+    ask_ok(client, "XGROUP CREATE stream readers 0");
+    ask_ok(client, &["JSON.SET", "document", "$", &document()]);
+}
+
+fn start_with(mode: &str) -> (Server, TestClient) {
+    let nodes = ["--list-max-listpack-size", "32", "--stream-node-max-entries", "10"];
+    let server = start(&[&["--string-compression", mode, "--enable-debug-command", "yes"][..], &nodes].concat());
+    let client = connect(&server);
+    (server, client)
+}
+
+fn outcome_of(client: &mut TestClient, request: &str) -> [String; 3] {
+    [request, "DEBUG DIGEST", "INFO keysizes"].map(|request| ask(client, request))
+}
+
+fn saved_bytes(client: &mut TestClient) -> u64 {
+    let memory = ask(client, "INFO memory");
+    let number = |name| info_field(&memory, name).parse::<u64>().unwrap();
+    number("used_memory_dataset_plain") - number("used_memory_dataset")
 }
 
 #[test]
-fn every_reply_is_as_without_compression() {
-    let [plain, lz4, deflate] = ["no", "lz4", "deflate"].map(|codec| {
-        let server = start(&["--string-compression", codec, "--enable-debug-command", "yes"]);
-        let mut client = connect(&server);
+fn every_reply_about_a_string_is_as_without_compression() {
+    let [plain, shrunk] = ["no", "eager"].map(|mode| {
+        let (_server, mut client) = start_with(mode);
         ask_ok(&mut client, "RPUSH names k");
         let outcome = |request: &&str| {
-            ask_ok(&mut client, &["SET", "k", &document()]);
-            if codec != "no" {
-                assert_compressed(&mut client, "k");
-            }
-            [*request, "DEBUG DIGEST", "INFO keysizes"].map(|request| ask(&mut client, request))
+            wait_until("the string shrinks", || {
+                ask_ok(&mut client, "DEL k");
+                ask_ok(&mut client, &["SET", "k", &document()]);
+                mode == "no" || ask(&mut client, "MEMORY USAGE k").parse::<usize>().unwrap() < document().len() * 7 / 8
+            });
+            outcome_of(&mut client, request)
         };
         REQUESTS.iter().map(outcome).collect::<Vec<_>>()
     });
-    assert_eq!(lz4, plain);
-    assert_eq!(deflate, plain);
+    assert_eq!(shrunk, plain);
 }
 
 #[test]
-fn strings_are_compressed_however_they_arrive() {
-    for engine in ["none", "fjall"] {
-        let mut server = start(&["--string-compression", "deflate", "--storage-engine", engine]);
-        let mut client = connect(&server);
-        ask_ok(&mut client, &["MSET", "in-base", &document()]);
-        run_background_job(&mut client, "BGREWRITEAOF");
-        let RespValue::Bulk(payload) = client.ask(&["DUMP", "in-base"]).unwrap() else { panic!("a payload") };
-        ask_ok(&mut client, &[b"RESTORE".as_slice(), b"restored", b"0", &payload]);
-        ask_ok(&mut client, &["SETEX", "expiring", "9000", &document()]);
-        let keys = ["in-base", "restored", "expiring"];
-        keys.iter().for_each(|key| assert_compressed(&mut client, key));
-        server.kill();
-        server.launch().unwrap();
-        let mut client = connect(&server);
-        keys.iter().for_each(|key| assert_compressed(&mut client, key));
+fn every_reply_about_a_collection_is_as_without_compression() {
+    let [plain, shrunk] = ["no", "eager"].map(|mode| {
+        let (_server, mut client) = start_with(mode);
+        fill_collections(&mut client);
+        wait_until("the collections shrink", || mode == "no" || saved_bytes(&mut client) > 10_000);
+        let outcome = |request: &&str| {
+            let [reply, digest, sizes] = outcome_of(&mut client, request);
+            let mut words: Vec<&str> = reply.split([' ', ',', '[', ']']).collect();
+            // The order of a union follows a hash with the server's own seed.
+            if request.starts_with("SUNION") {
+                words.sort_unstable();
+            }
+            [words.join(" "), digest, sizes]
+        };
+        COLLECTION_REQUESTS.iter().map(outcome).collect::<Vec<_>>()
+    });
+    assert_eq!(shrunk, plain);
+}
+
+const ORDERS: usize = 4000;
+
+/// Writes about 4 MB as strings and hashes. Returns whether the server took them all.
+fn write_orders(client: &mut TestClient, numbers: Range<usize>, state: &str) -> bool {
+    let note = &document()[..450];
+    numbers.step_by(50).all(|first| {
+        for number in first..first + 50 {
+            let value = format!(r#"{{"order":{number},"state":"{state}","lines":{note}}}"#);
+            let hash = format!("customer:{number}");
+            send_pipeline(client, &[&["SET", &format!("order:{number}"), &value], &["HSET", &hash, "last", &value]]);
+        }
+        (0..100).filter(|_| read(client).contains("OOM")).count() == 0
+    })
+}
+
+#[track_caller]
+fn wait_for_a_third(client: &mut TestClient) {
+    wait_until("the data takes a third", || 2 * info_number(client, "used_memory_dataset") < saved_bytes(client));
+}
+
+#[test]
+fn data_shrinks_by_default_and_stays_so_after_a_rewrite_a_restart_and_a_sync() {
+    let mut server = start(&["--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0"]);
+    let mut client = connect(&server);
+    write_orders(&mut client, 0..ORDERS, "open");
+    wait_for_a_third(&mut client);
+    run_background_job(&mut client, "BGREWRITEAOF");
+    write_orders(&mut client, 0..ORDERS, "paid");
+    assert!(info_number(&mut client, "used_memory_dataset") < saved_bytes(&mut client), "no walk is needed");
+    let digest = ask(&mut client, "DEBUG DIGEST");
+    server.kill();
+    server.launch().unwrap();
+    let port = server.address.port().to_string();
+    let replica = start(&["--enable-debug-command", "yes", "--replicaof", "127.0.0.1", &port]);
+    wait_for_info(&mut connect(&replica), "master_link_status", "up");
+    for mut client in [connect(&replica), connect(&server)] {
+        wait_for_a_third(&mut client);
+        assert_eq!(ask(&mut client, "DEBUG DIGEST"), digest);
+    }
+    let mut client = connect(&server);
+    ask_ok(&mut client, "FLUSHALL SYNC");
+    wait_for_info(&mut client, "compression_tables", "0");
+}
+
+#[test]
+fn a_full_node_restarts_with_all_its_keys_and_within_its_limit() {
+    let mut server = start(&["--maxmemory", "8mb", "--threads", "2"]);
+    let mut client = connect(&server);
+    assert!(!write_orders(&mut client, 0..1_000_000, "open"));
+    let keys = ask(&mut client, "DBSIZE");
+    assert!(info_number(&mut client, "used_memory_dataset_plain") > 10 << 20);
+    server.kill();
+    server.launch().unwrap();
+    let mut client = connect(&server);
+    assert_eq!(ask(&mut client, "DBSIZE"), keys);
+    assert!(info_number(&mut client, "used_memory_dataset") < 9 << 20);
+}
+
+#[test]
+fn the_values_of_0_5_leave_it_on_and_no_leaves_new_keys_plain() {
+    for mode in ["lz4", "deflate"] {
+        let (_server, mut client) = start_with(mode);
+        write_orders(&mut client, 0..ORDERS, "open");
+        wait_for_a_third(&mut client);
         ask_ok(&mut client, "CONFIG SET string-compression no");
-        keys.iter().for_each(|key| assert_compressed(&mut client, key));
+        let before = saved_bytes(&mut client);
+        write_orders(&mut client, ORDERS..ORDERS + 500, "open");
+        assert_eq!(saved_bytes(&mut client), before);
     }
 }
 
 #[test]
 fn a_hyperloglog_that_is_written_as_a_string_still_counts() {
-    let server = start(&["--string-compression", "lz4", "--hll-sparse-max-bytes", "0"]);
+    let server = start(&["--string-compression", "eager", "--hll-sparse-max-bytes", "0"]);
     let mut client = connect(&server);
     ask_ok(&mut client, "PFADD sketch a b c");
     let RespValue::Bulk(bytes) = client.ask(&["GET", "sketch"]).unwrap() else { panic!("a string") };
@@ -103,11 +240,19 @@ fn a_hyperloglog_that_is_written_as_a_string_still_counts() {
 
 #[test]
 fn many_strings_at_once_are_a_long_command() {
-    for (codec, long_commands) in [("no", 0), ("deflate", 2)] {
-        let server = start(&["--string-compression", codec, "--threads", "2"]);
-        let (mut client, document) = (connect(&server), document());
-        ask_ok(&mut client, &[vec!["MSET"], ["k", &document].repeat(100)].concat());
-        ask_ok(&mut client, &[vec!["MGET"], vec!["k"; 100]].concat());
+    for (mode, long_commands) in [("no", 0), ("eager", 2)] {
+        let server = start(&["--string-compression", mode, "--threads", "2"]);
+        let mut client = connect(&server);
+        let document = document();
+        ask_ok(&mut client, &["SET", "first", &document]);
+        wait_until("there is a table", || mode == "no" || info_number(&mut client, "compression_tables") > 0);
+        ask_ok(&mut client, &[vec!["MSET"], ["k", &document].repeat(200)].concat());
+        wait_until("the string shrinks", || {
+            ask_ok(&mut client, "DEL k");
+            ask_ok(&mut client, &["SET", "k", &document]);
+            mode == "no" || ask(&mut client, "MEMORY USAGE k").parse::<usize>().unwrap() < document.len()
+        });
+        ask_ok(&mut client, &[vec!["MGET"], vec!["k"; 200]].concat());
         assert_eq!(info_number(&mut client, "long_commands"), long_commands);
     }
 }

@@ -10,7 +10,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cold::{LoadError, Need, read_checked};
 use simurgh_storage::values::stream::Stream;
-use simurgh_storage::{Collection, EntryRef, Shards};
+use simurgh_storage::{Collection, EntryRef, Shards, StoredRef};
 use simurgh_store::indexes::encode_catalog;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
@@ -156,10 +156,10 @@ pub(super) fn values(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shar
         let key = client.node.store().layout().hasher.key(key);
         let index = client.node.store().layout().shard_of(&key);
         shards.shard(index).database_mut(client.session.database).load(&key, Need::Value)?;
-        let entry = shards.shard(index).database(client.session.database).get(&key);
+        let entry = shards.shard(index).database(client.session.database).get(&key).map(StoredRef::expand);
         let now_ms = client.batch.now_ms;
         let of_live = |entry: EntryRef<'_>| is_live(entry, now_ms).then(|| of_value(entry, Vec::new(), now_ms));
-        let digest = entry.map(|entry| read_checked(entry, of_live)).transpose().map_err(LoadError::from)?;
+        let digest = entry.map(|entry| read_checked(entry.view(), of_live)).transpose().map_err(LoadError::from)?;
         digests.push(digest.flatten().unwrap_or_default());
     }
     // A key that cannot be read gives an error in place of the whole array.

@@ -22,9 +22,11 @@ pub(super) fn object(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shar
         let key = cx.key(args.at(2));
         cx.load(&key, Need::Value)?;
         // Includes expired keys that are not removed yet.
-        let entry = cx.database_of(&key).get(&key).ok_or(CommandError::NoSuchKey)?;
+        let stored = cx.database_of(&key).get(&key).ok_or(CommandError::NoSuchKey)?;
+        let plain = stored.expand();
+        let entry = plain.view();
         // An address would differ between two runs of a simulated timeline.
-        let address = if sim_hooks::is_on() { std::ptr::null() } else { entry.key().as_ptr() };
+        let address = if sim_hooks::is_on() { std::ptr::null() } else { stored.key_area().as_ptr() };
         let (encoding, length) = (entry.encoding_name(), serialized_length(entry));
         let (lru, idle) = match policy {
             access::AccessPolicy::Lru => (entry.access(), access::idle_seconds(entry.access(), now_ms)),

@@ -24,6 +24,10 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("used_memory_startup", startup);
     lines.field("used_memory_dataset", dataset);
     lines.field("used_memory_dataset_perc", percent(dataset, used.saturating_sub(startup)));
+    let shrunk = node.store().layout().library.figures();
+    lines.bytes("used_memory_dataset_plain", dataset + shrunk.saved_bytes as u64);
+    lines.field("compression_tables", shrunk.tables);
+    lines.field("mem_compression_tables", shrunk.table_bytes);
     let figures = figures.unwrap_or_default();
     lines.field("allocator_allocated", used.max(figures.handed_out() as u64));
     lines.field("allocator_active", figures.active);

@@ -105,6 +105,7 @@ impl Client {
             first_hash,
             no_touch: self.session.no_touch,
             discarded: &mut self.outbox.discarded,
+            copy: None,
             shards,
         };
         let result = with(&mut cx, &self.node);

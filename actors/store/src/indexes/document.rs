@@ -111,7 +111,8 @@ pub fn read_document(database: &mut Database, key: &Key<'_>, wanted: &WantedFiel
             database.load_pages(key, true, &|collection| wanted.touch(collection))?;
         }
     }
-    let entry = database.get(key);
+    let plain = database.get(key).map(|entry| entry.expand());
+    let entry = plain.as_ref().map(|plain| plain.view());
     let (expires_at, content) = entry.map_or((None, None), |entry| (end_of(entry), content_of(entry, wanted)));
     planted!(ExpiryIgnored, let expires_at = None);
     Ok(Document { key: key.bytes.into(), expires_at, content })

@@ -200,6 +200,7 @@ impl Store {
         let hash_seed = random::entropy_u64();
         let layout =
             Layout::new(shards, config.databases as usize, KeyHasher::for_mode(hash_seed, config.cluster.is_some()));
+        layout.library.set_mode(config.packing.shrinking);
         let spins = if cores == 1 { 0 } else { core::spins_in(SPIN) };
         let memory = Arc::new(Gauge::new(shards, allocator));
         let stats = Arc::new(Stats::new(cores));
@@ -269,6 +270,13 @@ impl Store {
     pub fn set_hash_seed(&mut self, seed: u64) {
         (self.hash_seed, self.layout.hasher) = (seed, KeyHasher::for_mode(seed, self.layout.hasher.is_for_cluster()));
         self.share_layout();
+    }
+
+    /// Makes an empty store ready for the keys of `earlier`: it hashes them alike, and knows what was learned of them.
+    pub fn inherit_layout(&mut self, earlier: &Self) {
+        self.layout.library = earlier.layout.library.clone();
+        self.layout.library.set_mode(self.configuration.current().config.packing.shrinking);
+        self.set_hash_seed(earlier.hash_seed);
     }
 
     /// Makes an empty store a cache over an engine.

@@ -11,6 +11,7 @@ pub(super) fn load(cx: &ShardContext, shards: &mut dyn Shards, loaded: Vec<Shard
         cx.memory.publish(&shard);
         *shards.shard(index) = shard;
     }
+    cx.layout.library.ask_for_walk();
 }
 
 pub(super) fn replace(cx: &ShardContext, shards: &mut dyn Shards, loaded: &mut [Shard]) {
@@ -22,6 +23,7 @@ pub(super) fn replace(cx: &ShardContext, shards: &mut dyn Shards, loaded: &mut [
         cx.memory.publish(shards.shard(index));
     }
     cx.indexes.rebuild(shards);
+    cx.layout.library.ask_for_walk();
 }
 
 /// Returns false if it has added nothing, because a key exists and `replaces` is false.
@@ -41,6 +43,7 @@ pub(super) fn merge(cx: &ShardContext, shards: &mut dyn Shards, loaded: &mut [Sh
         cx.memory.publish(shards.shard(index));
     }
     cx.indexes.rebuild(shards);
+    cx.layout.library.ask_for_walk();
     true
 }
 

@@ -16,8 +16,12 @@ use std::time::Duration;
 /// The rest behind a walk that has moved less than one allocation in [`FRUITLESS_SHARE`]. The waste is then not in the keyspace.
 const FRUITLESS_REST: Duration = Duration::from_secs(10);
 const FRUITLESS_SHARE: u64 = 100;
+/// Keys that shrink leave holes. They are closed without `activedefrag` too, from this many bytes and this part of the memory on.
+const SHRUNK_WASTE_BYTES_MIN: u64 = 2 << 20;
+const SHRUNK_WASTE_PARTS: u64 = 8;
+const SHRUNK_EFFORT: u64 = 10;
 /// The simulator's clock stands still during a hold, so there each step counts as this long.
-const STEP_NS: u64 = if sim_hooks::is_on() { 50_000 } else { 0 };
+pub(super) const STEP_NS: u64 = if sim_hooks::is_on() { 50_000 } else { 0 };
 
 /// The share of a processor in percent for so much waste, if that is worth any.
 fn effort_for(settings: &ConfigValues, used_bytes: u64, wasted_bytes: u64) -> Option<u64> {
@@ -42,7 +46,17 @@ pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
             return Some(settings.number::<u64>(ConfigKey::ActiveDefragCycleMax));
         }
         let figures = (allocator.figures)();
-        effort_for(settings, figures.handed_out() as u64, figures.active.saturating_sub(figures.handed_out()) as u64)
+        let used_bytes = figures.handed_out() as u64;
+        let wasted_bytes = (figures.active as u64).saturating_sub(used_bytes);
+        if settings.on(ConfigKey::ActiveDefrag) {
+            return effort_for(settings, used_bytes, wasted_bytes);
+        }
+        // The same holes would call for one walk after another.
+        let is_new = wasted_bytes >= cx.stats.defrag.least_wasted_bytes.fetch_min(wasted_bytes, Relaxed) / 2 * 3;
+        (is_new && wasted_bytes >= SHRUNK_WASTE_BYTES_MIN.max(used_bytes / SHRUNK_WASTE_PARTS)).then(|| {
+            cx.stats.defrag.least_wasted_bytes.store(wasted_bytes, Relaxed);
+            SHRUNK_EFFORT
+        })
     });
     if let Some(effort) = effort {
         cx.stats.defrag.is_busy.store(true, Relaxed);
@@ -50,10 +64,12 @@ pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
     }
 }
 
-/// In a container, holes would refuse writes or evict keys. So they are closed without `activedefrag` too.
+/// In a container, holes would refuse writes or evict keys. So they are closed without `activedefrag` too, as are those beside shrunk keys.
 fn is_wanted(shards: &ShardMailbox) -> bool {
     let cx = &shards.context;
-    cx.configuration.current().settings.on(ConfigKey::ActiveDefrag) || cx.memory.holes.are_too_many()
+    cx.configuration.current().settings.on(ConfigKey::ActiveDefrag)
+        || cx.memory.holes.are_too_many()
+        || (cx.layout.library.has_tables() && cx.memory.allocator.is_some())
 }
 
 async fn walk(shards: Arc<ShardMailbox>, effort: u64) {
@@ -77,7 +93,7 @@ async fn walk(shards: Arc<ShardMailbox>, effort: u64) {
 }
 
 /// Rests for the time that is owed. Returns what is owed then, which is negative because a timer is coarse.
-async fn rest(owed_ns: i64) -> i64 {
+pub(super) async fn rest(owed_ns: i64) -> i64 {
     const CREDIT_NS_MAX: i64 = 2_000_000;
     let began_ns = time::monotonic_ns();
     match u64::try_from(owed_ns) {

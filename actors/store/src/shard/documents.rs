@@ -127,7 +127,7 @@ pub enum ReadFailure {
 }
 
 fn is_in_memory(database: &Database, key: &Key<'_>) -> bool {
-    !database.has_engine() || (database.is_resident(key, Need::Value) && database.get(key).is_none_or(is_whole))
+    !database.has_engine() || (database.is_resident(key, Need::Value) && database.get_plain(key).is_none_or(is_whole))
 }
 
 pub fn read_hit(shard: &mut Shard, key: &Key<'_>, fields: &WantedFields) -> Result<Option<Content>, LoadError> {

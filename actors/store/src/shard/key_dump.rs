@@ -54,14 +54,15 @@ fn value_of(database: &mut Database, key: &Key<'_>, room: usize) -> Result<Optio
     check_size(database.bytes_to_load(key).unwrap_or(0))?;
     database.load_without_pages(key, Need::Value).map_err(|_| UNREADABLE)?;
     let Some(entry) = database.get(key) else { return Ok(None) };
-    let paged_bytes = entry.collection().and_then(|collection| Some(collection.pages()?.stored_bytes()));
-    let text_bytes = entry.paged_string().map(|string| string.text_length() as u64);
+    let paged_bytes = entry.plain_collection().and_then(|collection| Some(collection.pages()?.stored_bytes()));
+    let text_bytes = entry.plain().and_then(|entry| entry.paged_string()).map(|string| string.text_length() as u64);
     check_size(text_bytes.or(paged_bytes).unwrap_or(0).max(entry.memory() as u64))?;
     database.load(key, Need::Value).map_err(|_| UNREADABLE)?;
     if may_have_partners(database, key) {
         return Err("a key is a series with rules");
     }
-    let entry = database.get(key).ok_or(UNREADABLE)?;
+    let plain = database.get(key).ok_or(UNREADABLE)?.expand();
+    let entry = plain.view();
     let mut payload = Vec::new();
     dump(&mut payload, entry);
     check_size(payload.len() as u64)?;

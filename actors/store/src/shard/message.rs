@@ -11,6 +11,7 @@ use super::expiry;
 use super::key_dump::KeyDump;
 use super::pages::PageRound;
 use super::prefixes::PrefixCount;
+use super::shrinking::ShrinkWalk;
 use super::snapshot::SnapshotCut;
 use crate::indexes::VersionOffer;
 use crate::shard::local_expiries::LocalKey;
@@ -41,6 +42,8 @@ pub enum ShardMessage<'m, 'a> {
     Purge(&'m mut Purge<'a>),
     /// Move some values out of sparsely used pages.
     Defragment(&'m mut Defragmentation),
+    /// Shrink some keys that should not be plain.
+    Shrink(&'m mut ShrinkWalk),
     /// Count some keys for the `maxmemory` of users.
     CountPrefixes(Arc<PrefixCount>),
     /// Tell the gauge the shard's size.
@@ -152,6 +155,7 @@ impl ShardMessage<'_, '_> {
             Self::MakeRoom => has_more = eviction::free_some(cx, shards, index),
             Self::Purge(purge) => has_more = purge.step(cx, shards, index),
             Self::Defragment(walk) => has_more = walk.step(cx, shard),
+            Self::Shrink(walk) => has_more = walk.step(cx, shard),
             Self::CountPrefixes(count) => has_more = count.step(&cx.configuration.current(), shard),
             Self::PublishSize => cx.memory.publish(shard),
             Self::Count(census, detail) => census.count(shard, &cx.last_visits, *detail),

@@ -29,6 +29,7 @@ pub mod owed_turns;
 pub mod pages;
 pub mod placement;
 pub mod prefixes;
+pub mod shrinking;
 pub mod snapshot;
 mod stint;
 mod suspension;

@@ -10,6 +10,8 @@ pub struct DefragFigures {
     pub is_busy: AtomicBool,
     /// The share of a processor that the running walk takes, in percent. 0 if there is none.
     pub effort: AtomicU64,
+    /// The least waste that was seen since the last walk that shrunk keys have called for.
+    pub least_wasted_bytes: AtomicU64,
     began_ns: AtomicU64,
     /// The duration of all walks that have ended.
     pub ended_ns: Counter,

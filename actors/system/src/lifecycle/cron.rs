@@ -13,6 +13,7 @@ use simurgh_node::observers::NO_CLIENT;
 use simurgh_script_registry::engines::tidy_engines;
 use simurgh_store::shard::local_expiries::LocalKey;
 use simurgh_store::shard::prefixes::PrefixCount;
+use simurgh_store::shard::shrinking::ShrinkTimer;
 use simurgh_store::shard::{Effort, ShardMessage, defrag, expiry};
 use simurgh_store::stats::samples::Sample;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ struct CronState {
     page_size: PageSize,
     unused_memory: UnusedMemory,
     container: ContainerWatch,
+    shrinking: ShrinkTimer,
 }
 
 /// Makes `hz` rounds a second, and one while the node is idle.
@@ -73,6 +75,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
         shards.tell(counted, ShardMessage::RenewFigures, Effort::steps(1)).await;
         if !node.store().loading().is_loading() {
             state.prefix_count.advance(shards).await;
+            state.shrinking.round(shards);
         }
         node.clients().enforce_limits(&node.configuration().current());
         if node.observers().tracking.is_active() {

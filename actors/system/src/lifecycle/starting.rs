@@ -20,6 +20,7 @@ use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::{OpenedEngine, checkpointer};
 use simurgh_store::persistence::{Store, snapshotter};
+use simurgh_store::shard::shrinking;
 use simurgh_store::{log_host, services};
 use std::sync::Arc;
 
@@ -55,7 +56,7 @@ impl StartingNode {
         let audit = AuditTrail::start(&store.configuration().current().settings, store.supervisor())
             .map_err(StartError::Audit)?;
         if let Some(earlier) = earlier {
-            store.set_hash_seed(earlier.hash_seed());
+            store.inherit_layout(earlier);
         }
         engine.into_iter().for_each(|engine| store.set_engine(engine));
         let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
@@ -110,6 +111,7 @@ impl StartingNode {
         let (node, supervisor) = (&self.node, self.node.store().supervisor());
         self.listeners.spawn(supervisor.task(services::SOCKETS, serve_sockets(node.clone(), node.listening().begin())));
         self.listeners.spawn(supervisor.restarting(services::TIMER, node.clone(), cron::run));
+        self.listeners.spawn(supervisor.restarting(services::LEARNER, node.store().shards().clone(), shrinking::learn));
         // The timer's first step chooses the size of pages. No huge page may come before it.
         let small_pages = SmallPages::begin();
         self.listeners.spawn(async move { drop(small_pages) });

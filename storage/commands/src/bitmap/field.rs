@@ -105,9 +105,6 @@ fn read(cx: &mut Context<'_>, args: &Args<'_>, operations: &[BitfieldOperation])
     let key = cx.first_key(args);
     let (entry, reply) = cx.lookup(&key);
     let string = entry.map_or(Ok(StoredString::Bytes(b"")), |entry| entry.string())?;
-    // A compressed string would be decompressed for each field.
-    let text = matches!(string, StoredString::Compressed(_)).then(|| string.to_vec());
-    let string = text.as_deref().map_or(string, StoredString::Bytes);
     reply.array(operations.len());
     for operation in operations {
         reply.integer(string.with_part(operation.bytes(), |part| operation.field.read(part, operation.offset % 8)));

@@ -64,7 +64,7 @@ fn tell_observers(shard: &mut Shard, effects: &mut Effects, database: usize, key
 /// Renews a changed key's access field, under the policies `*-lrm`.
 fn stamp(shard: &mut Shard, effects: &Effects, database: usize, key: &Key<'_>) {
     if let Some(access) = effects.change_stamp
-        && let Some(mut entry) = shard.database_mut(database).occupied(key)
+        && let Some(mut entry) = shard.database_mut(database).found(key)
     {
         entry.set_access(access);
     }

@@ -22,14 +22,14 @@ mod notify;
 pub(crate) mod sharing;
 
 use changes::invalidate_watches_in;
-use find::Traces;
+use find::{Finding, Traces};
 use simurgh_keyspace::database::Database;
 use simurgh_keyspace::discarded::Discarded;
 use simurgh_keyspace::edit::Edit;
 use simurgh_keyspace::effects::{Effects, deletion};
 use simurgh_keyspace::expiry::remove_expired;
 use simurgh_keyspace::notify::Class;
-use simurgh_keyspace::occupied::Occupied;
+use simurgh_keyspace::occupied::{Found, Occupied};
 use simurgh_keyspace::shard::{Layout, Shard, Shards};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::Origin;
@@ -39,7 +39,7 @@ use simurgh_protocol::resp::{Args, Reply};
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_values::access::AccessPolicy;
 use simurgh_values::collection::{Collection, CollectionKind, EmptyCollection, View};
-use simurgh_values::entry::{Encoding, Entry, EntryRef, Expiry};
+use simurgh_values::entry::{Encoding, Entry, EntryRef, Expiry, PlainCopy, StoredRef};
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::primitives::random::Random;
 use simurgh_values::string::StringValue;
@@ -101,6 +101,14 @@ pub struct Context<'a> {
     pub discarded: &'a mut Vec<Discarded>,
     /// The shards that are held.
     pub shards: &'a mut dyn Shards,
+    /// The plain form of the shrunk key that was read last. It begins as `None`.
+    pub copy: Option<PlainCopy>,
+}
+
+/// Returns the type of the entry, and its collection.
+#[inline]
+fn remove_entry(entry: Found<'_>) -> (&'static str, Option<Collection>) {
+    (entry.stored().type_name(), entry.remove_keeping_collection())
 }
 
 impl<'a> Context<'a> {
@@ -184,24 +192,36 @@ impl<'a> Context<'a> {
     }
 
     /// Looks a key up to tell something about it: counts the hit or miss, but leaves the access field alone (TYPE, TTL, EXISTS).
-    pub fn inspect(&mut self, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        self.find_to_read(key, Traces { access: false, ..Traces::READ }).0
+    pub fn inspect(&mut self, key: &Key<'_>) -> Option<StoredRef<'_>> {
+        self.find_to_inspect(key, Traces { access: false, ..Traces::READ })
     }
 
     /// [`Context::inspect`] without the event of a miss (OBJECT, MEMORY).
-    pub fn inspect_untold(&mut self, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        self.find(key, Traces { count: true, ..Traces::NONE }).0.map(Occupied::into_view)
+    pub fn inspect_untold(&mut self, key: &Key<'_>) -> Option<StoredRef<'_>> {
+        self.find(key, Traces { count: true, ..Traces::NONE }).entry.map(Found::into_stored)
     }
 
     /// Looks a key up without any trace: no access noted, no hit or miss counted.
     pub fn peek(&mut self, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        self.find(key, Traces::NONE).0.map(Occupied::into_view)
+        let Finding { entry, copy, .. } = self.find(key, Traces::NONE);
+        Some(entry?.into_stored().expand_into(key.bytes, copy))
+    }
+
+    /// [`Context::peek`] for a caller that needs no value.
+    pub fn peek_stored(&mut self, key: &Key<'_>) -> Option<StoredRef<'_>> {
+        self.find(key, Traces::NONE).entry.map(Found::into_stored)
     }
 
     /// Looks a key up to change it. Call [`Context::changed`] after the change.
     #[inline]
     pub fn write(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
-        self.find(key, Traces::WRITE).0
+        self.write_stored(key).map(|found| found.expand(key))
+    }
+
+    /// [`Context::write`] for a caller that needs no value.
+    #[inline]
+    pub fn write_stored(&mut self, key: &Key<'_>) -> Option<Found<'_>> {
+        self.find(key, Traces::WRITE).entry
     }
 
     /// Looks a collection up to answer a read, with the reply at hand: notes the access, counts the hit or miss.
@@ -231,15 +251,15 @@ impl<'a> Context<'a> {
         &mut self,
         key: &Key<'_>,
     ) -> Result<(Option<Edit<'_, T>>, &mut Reply), CommandError> {
-        let (entry, reply) = self.find(key, Traces::WRITE);
-        let edit = entry.map(|entry| Edit::new(entry).ok_or(CommandError::WrongType)).transpose()?;
+        let Finding { entry, reply, .. } = self.find(key, Traces::WRITE);
+        let edit = entry.map(|entry| Edit::new(entry.expand(key)).ok_or(CommandError::WrongType)).transpose()?;
         Ok((edit, reply))
     }
 
     /// [`Context::edit`], of a collection that comes to be if it is not there; one left empty does not stay.
     #[inline]
     pub fn edit_or_create<T: EmptyCollection>(&mut self, key: &Key<'_>) -> Result<Edit<'_, T>, CommandError> {
-        if self.write(key).is_none() {
+        if self.write_stored(key).is_none() {
             let access = self.fresh_access(key);
             self.database_of(key).insert_entry(key, Entry::of_collection(key.bytes, T::empty(), None, access));
             self.notify(Class::NEW, "new", key);
@@ -252,11 +272,7 @@ impl<'a> Context<'a> {
     /// was or is anything: then the caller calls [`Context::changed`], as after every change.
     pub fn replace(&mut self, key: &Key<'_>, collection: Collection) -> bool {
         let access = self.fresh_access(key);
-        let old = self.take(key);
-        let old_type = old.as_ref().map(|old| old.view().type_name());
-        if let Some(old) = old {
-            self.free(old);
-        }
+        let old_type = self.free(key);
         if collection.is_void() {
             return old_type.is_some();
         }
@@ -267,15 +283,17 @@ impl<'a> Context<'a> {
 
     /// Takes the key's entry out of the table unless it has expired. The caller reports the change.
     pub(crate) fn take(&mut self, key: &Key<'_>) -> Option<Entry> {
-        self.find(key, Traces::NONE).0.map(Occupied::take)
+        self.find(key, Traces::NONE).entry.map(|found| found.expand(key).take())
     }
 
-    /// Frees an entry, a large collection in the background.
-    pub(crate) fn free(&mut self, mut entry: Entry) {
-        if let Some(collection) = entry.take_collection() {
+    /// Removes the key unless it has expired, and frees a large collection in the background. Returns its type. The caller reports
+    /// the change.
+    fn free(&mut self, key: &Key<'_>) -> Option<&'static str> {
+        let (type_name, collection) = remove_entry(self.find(key, Traces::NONE).entry?);
+        if let Some(collection) = collection {
             self.discard(collection);
         }
-        entry.free();
+        Some(type_name)
     }
 
     /// Frees a collection, a large one in the background.
@@ -287,7 +305,7 @@ impl<'a> Context<'a> {
 
     /// Notes a use of the key; whether it is there.
     pub fn touch(&mut self, key: &Key<'_>) -> bool {
-        self.write(key).is_some()
+        self.write_stored(key).is_some()
     }
 
     /// Whether the command sees expired keys as live.
@@ -312,11 +330,6 @@ impl<'a> Context<'a> {
     #[inline]
     pub fn store(&mut self, key: &Key<'_>, value: StringValue<'_>, expiry: Expiry) {
         self.store_as(key, value, value.encoding(), expiry);
-        if let Some(codec) = self.settings.packing.string_codec
-            && let Some(mut entry) = self.database_of(key).occupied(key)
-        {
-            entry.compress(codec);
-        }
     }
 
     /// Stores a value with a chosen encoding.
@@ -359,7 +372,7 @@ impl<'a> Context<'a> {
         let (database, now_ms, policy) = (self.database, self.now_ms, &self.settings.access);
         let shard = self.shards.shard(self.layout.shard_of(key));
         let entries = shard.database_mut(database);
-        let Some(mut entry) = entries.occupied(key) else {
+        let Some(entry) = entries.found(key) else {
             let expires_at = if let Expiry::At(at) = expiry { Some(at) } else { None };
             let access = entries.fresh_access(key, *policy, now_ms, &self.layout.turnover);
             let request = &self.effects.request;
@@ -368,7 +381,7 @@ impl<'a> Context<'a> {
             self.notify(Class::NEW, "new", key);
             return None;
         };
-        let (old_access, old_expiry) = (entry.view().access(), entry.view().expires_at());
+        let (old_access, old_expiry) = (entry.stored().access(), entry.stored().expires_at());
         if old_expiry.is_some_and(|at| at <= now_ms) && !(self.origin == Origin::Replay || self.effects.shows_expired) {
             remove_expired(shard, self.effects, self.settings.events, database, key);
             return self.store_update(key, value, encoding, expiry);
@@ -382,12 +395,12 @@ impl<'a> Context<'a> {
         if !self.no_touch {
             access = policy.used_at(old_access, now_ms, &self.layout.turnover, self.random);
         }
-        let collection = entry.store(value, encoding, expires_at, access, &self.effects.request);
+        let (old_type, collection) = entry.store(key, value, encoding, expires_at, access, &self.effects.request);
         self.effects.change();
         invalidate_watches_in(shard, self.effects, database, key);
-        let Some(collection) = collection else { return Some("string") };
-        let old_type = collection.type_name();
-        self.discard(collection);
+        if let Some(collection) = collection {
+            self.discard(collection);
+        }
         Some(old_type)
     }
 
@@ -403,10 +416,9 @@ impl<'a> Context<'a> {
     /// the change, since it may have done so at the entry's source.
     pub(crate) fn put(&mut self, key: &Key<'_>, mut entry: Entry) -> Option<&'static str> {
         crate::series::name_after_key(&mut entry);
-        let old = self.database_of(key).occupied(key).map(Occupied::take);
-        let old_type = old.as_ref().map(|old| old.view().type_name());
-        if let Some(old) = old {
-            self.free(old);
+        let (old_type, collection) = self.database_of(key).found(key).map(remove_entry).unzip();
+        if let Some(collection) = collection.flatten() {
+            self.discard(collection);
         }
         self.database_of(key).receive(key, entry);
         self.invalidate_watches(key);
@@ -424,7 +436,7 @@ impl<'a> Context<'a> {
 
     /// Sets or removes the expiry of a key that is there.
     pub fn set_expiry(&mut self, key: &Key<'_>, expires_at: Option<i64>) {
-        if let Some(mut entry) = self.database_of(key).occupied(key) {
+        if let Some(mut entry) = self.database_of(key).found(key) {
             entry.set_expiry(expires_at);
             self.changed_unawaited(key);
         }
@@ -432,8 +444,9 @@ impl<'a> Context<'a> {
 
     /// Removes a key; whether it was there (and not expired).
     pub fn remove(&mut self, key: &Key<'_>) -> bool {
-        let Some(entry) = self.take(key) else { return false };
-        self.free(entry);
+        if self.free(key).is_none() {
+            return false;
+        }
         self.changed(key);
         true
     }

@@ -1,11 +1,11 @@
 //! Looking a key up while other threads read its shard too. Only commands with the trait `shares_shards` do that.
 
 use super::Context;
-use super::find::Traces;
+use super::find::{Finding, Traces};
 use simurgh_keyspace::effects::Effects;
-use simurgh_keyspace::occupied::Occupied;
+use simurgh_keyspace::occupied::Found;
 use simurgh_protocol::{Reply, planted, sometimes};
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::{EntryRef, PlainCopy, StoredRef};
 use simurgh_values::primitives::key_hash::Key;
 
 impl Context<'_> {
@@ -13,22 +13,42 @@ impl Context<'_> {
     #[inline(always)]
     pub(super) fn find_to_read(&mut self, key: &Key<'_>, traces: Traces) -> (Option<EntryRef<'_>>, &mut Reply) {
         if self.effects.sharing.is_some() {
-            return self.find_shared(key, traces);
+            return self.read_shared(key, traces);
         }
-        let (entry, reply) = self.find(key, traces);
-        (entry.map(Occupied::into_view), reply)
+        let Finding { entry, reply, copy } = self.find(key, traces);
+        (entry.map(|entry| entry.into_read(key, copy)), reply)
+    }
+
+    /// The same for a caller that needs no value.
+    #[inline]
+    pub(super) fn find_to_inspect(&mut self, key: &Key<'_>, traces: Traces) -> Option<StoredRef<'_>> {
+        if self.effects.sharing.is_some() {
+            return self.find_shared(key, traces).0;
+        }
+        self.find(key, traces).entry.map(Found::into_stored)
+    }
+
+    #[inline(never)]
+    fn read_shared(&mut self, key: &Key<'_>, traces: Traces) -> (Option<EntryRef<'_>>, &mut Reply) {
+        let (entry, reply, copy) = self.find_shared(key, traces);
+        (entry.map(|entry| entry.expand_into(key.bytes, copy)), reply)
     }
 
     /// Shards are not shared while misses are keyspace events, or while keys can be cold.
-    #[inline(never)]
-    fn find_shared(&mut self, key: &Key<'_>, traces: Traces) -> (Option<EntryRef<'_>>, &mut Reply) {
+    #[inline(always)]
+    fn find_shared(
+        &mut self,
+        key: &Key<'_>,
+        traces: Traces,
+    ) -> (Option<StoredRef<'_>>, &mut Reply, &mut Option<PlainCopy>) {
         let shard = self.shards.view(self.layout.shard_of(key));
         let entry = shard.database(self.database).get(key);
         let is_due = entry.and_then(|entry| entry.expires_at()).is_some_and(|at| at <= self.now_ms);
         planted!(SharedReadOfExpired, let is_due = false);
-        if is_due {
+        let is_shrunk_read = entry.is_some_and(StoredRef::is_shrunk) && traces.access;
+        if is_due || (is_shrunk_read && shard.database(self.database).note_shared_use()) {
             repeat_unshared(self.effects);
-            return (None, self.reply);
+            return (None, self.reply, &mut self.copy);
         }
         if let Some(entry) = entry.filter(|_| traces.access && !self.no_touch) {
             let before = entry.access();
@@ -46,11 +66,11 @@ impl Context<'_> {
             lookups.position = lookups.position.max(position);
             *(if entry.is_some() { &mut lookups.hits } else { &mut lookups.misses }) += u32::from(traces.count);
         }
-        (entry, self.reply)
+        (entry, self.reply, &mut self.copy)
     }
 }
 
-/// The read has met something that has expired. Its reply is dropped, and it runs again with its shards to itself.
+/// The read has met something that has expired, or that is to become plain. Its reply is dropped, and it runs again with its shards to itself.
 #[cold]
 pub(crate) fn repeat_unshared(effects: &mut Effects) {
     sometimes!(SharedReadRepeated);

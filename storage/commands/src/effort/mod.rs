@@ -45,7 +45,9 @@ const fn words_least_of(effort: Effort) -> usize {
     match effort {
         Effort::Arguments => LONG_STEPS / ARGUMENT_STEPS,
         Effort::Count | Effort::Sample | Effort::Registers => 3,
-        Effort::CountOption | Effort::Compression | Effort::Decompression => 5,
+        Effort::CountOption | Effort::Compression => 5,
+        // Each key is looked up for the estimate, and few keys are seldom long.
+        Effort::Decompression => 16,
         _ => 0,
     }
 }

@@ -6,7 +6,7 @@ use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::number::parse_i64;
 use simurgh_values::collection::CollectionKind;
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::{EntryRef, StoredRef};
 
 /// A request that has not run yet.
 pub(super) struct EstimatedRequest<'r, 'c> {
@@ -16,8 +16,13 @@ pub(super) struct EstimatedRequest<'r, 'c> {
 }
 
 impl EstimatedRequest<'_, '_> {
-    /// The entry of the key in argument `at`, unless it is cold or has expired.
+    /// The entry of the key in argument `at`, unless it is cold or shrunk, or has expired.
     pub fn entry(&mut self, at: usize) -> Option<EntryRef<'_>> {
+        self.stored(at)?.plain()
+    }
+
+    /// The same in any form.
+    pub fn stored(&mut self, at: usize) -> Option<StoredRef<'_>> {
         let bytes = self.args.get(at)?;
         let key = if at == 1 { self.cx.first_key(&self.args) } else { self.cx.key(bytes) };
         let shard = self.cx.layout.shard_of(&key);
@@ -31,9 +36,10 @@ impl EstimatedRequest<'_, '_> {
     }
 
     pub fn size(&mut self, at: usize) -> Option<ValueSize> {
-        let entry = self.entry(at)?;
+        let stored = self.stored(at)?;
+        let Some(entry) = stored.plain() else { return ValueSize::of_shrunk(stored) };
         Some(match entry.string() {
-            Ok(string) => ValueSize::of_string(string),
+            Ok(string) => ValueSize::new(1, string.text_length()),
             Err(_) => ValueSize::of(&*entry.collection()?),
         })
     }

@@ -3,7 +3,8 @@
 use simurgh_arrays::Array;
 use simurgh_protocol::knobs::Knob;
 use simurgh_values::collection::{Collection, CollectionKind};
-use simurgh_values::string::StoredString;
+use simurgh_values::entry::StoredRef;
+use simurgh_values::shrinking::Shape;
 
 /// This many steps take about a millisecond, and starting a thread a twentieth of that.
 pub(super) const LONG_STEPS: usize = 32_768;
@@ -11,8 +12,8 @@ pub(super) const LONG_STEPS: usize = 32_768;
 pub(super) const BYTES_PER_STEP: usize = 256;
 /// For bytes that are looked at one by one.
 pub(super) const DECODED_BYTES_PER_STEP: usize = 16;
-/// For bytes that are compressed or decompressed. It is about the mean of both with DEFLATE.
-pub(super) const COMPRESSED_BYTES_PER_STEP: usize = 2;
+/// For bytes that are shrunk or expanded.
+pub(super) const CODED_BYTES_PER_STEP: usize = 8;
 /// Dropping whole nodes of a list or stream is this many times quicker than visiting their elements.
 pub(super) const DROPPING_SPEEDUP: usize = 16;
 
@@ -36,11 +37,10 @@ impl ValueSize {
         Self { elements, steps: elements.saturating_add(bytes / BYTES_PER_STEP) }
     }
 
-    pub fn of_string(string: StoredString<'_>) -> Self {
-        if let StoredString::Compressed(compressed) = string {
-            return Self { elements: 1, steps: compressed.text_length() / COMPRESSED_BYTES_PER_STEP };
-        }
-        Self::new(1, string.text_length())
+    pub fn of_shrunk(entry: StoredRef<'_>) -> Option<Self> {
+        let (table, size) = entry.shrunk_size()?;
+        let elements = if matches!(table.shape, Shape::String) { 1 } else { size };
+        Some(Self { elements, steps: elements + entry.bytes_to_expand() / CODED_BYTES_PER_STEP })
     }
 
     pub fn of(collection: &Collection) -> Self {

@@ -6,7 +6,7 @@ use crate::stream::{References, StreamReadCommand, TrimBound, TrimCommand, TrimO
 use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::number::parse_i64;
-use simurgh_values::stream::{ConsumerGroup, Stream, StreamId, node};
+use simurgh_values::stream::{ConsumerGroup, Stream, StreamId};
 use std::ops::RangeInclusive;
 
 /// XAUTOCLAIM looks at up to this many pending entries for each that it may claim.
@@ -23,8 +23,8 @@ fn steps_within(stream: &Stream, ids: RangeInclusive<StreamId>, limit: usize, en
         return None;
     }
     let mut entries = 0;
-    stream.entries.nodes_between(*ids.start(), *ids.end()).find_map(|(_, packed)| {
-        entries += node::counts(packed).valid as usize;
+    stream.entries.nodes_between(*ids.start(), *ids.end()).find_map(|(_, node)| {
+        entries += node.valid() as usize;
         Some(size.part(entries)).filter(|steps| *steps >= enough)
     })
 }

@@ -1,18 +1,19 @@
 //! Estimates for strings and bitmaps.
 
 use super::request::EstimatedRequest;
-use super::size::{BYTES_PER_STEP, COMPRESSED_BYTES_PER_STEP, DECODED_BYTES_PER_STEP, long_steps};
+use super::size::{BYTES_PER_STEP, CODED_BYTES_PER_STEP, DECODED_BYTES_PER_STEP, long_steps};
 use crate::bitmap::range::picked_bytes;
 use crate::growth::written_end;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::shared_bytes::SharedBytes;
-use simurgh_values::string::StoredString;
 
 /// How far BITPOS is tried out. A search that gets further costs about as much as a thread.
 const PROBED_BYTES: usize = 256 * 1024;
 
 fn length(request: &mut EstimatedRequest<'_, '_>, at: usize) -> Option<usize> {
-    Some(request.entry(at)?.string().ok()?.text_length())
+    let stored = request.stored(at)?;
+    let Some(entry) = stored.plain() else { return Some(stored.bytes_to_expand()) };
+    Some(entry.string().ok()?.text_length())
 }
 
 pub(super) fn range(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
@@ -25,17 +26,14 @@ pub(super) fn product(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
 }
 
 pub(super) fn compression(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
-    request.cx.settings.packing.string_codec?;
-    Some(request.args.from(1).map(<[u8]>::len).sum::<usize>() / COMPRESSED_BYTES_PER_STEP)
+    request.cx.layout.library.has_tables().then_some(())?;
+    Some(request.args.from(1).map(<[u8]>::len).sum::<usize>() / CODED_BYTES_PER_STEP)
 }
 
 pub(super) fn decompression(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
-    request.cx.settings.packing.string_codec?;
-    let lengths = (1..request.args.len()).filter_map(|at| match request.entry(at)?.string() {
-        Ok(StoredString::Compressed(compressed)) => Some(compressed.text_length()),
-        Ok(StoredString::Int(_) | StoredString::Bytes(_) | StoredString::Paged(_)) | Err(_) => None,
-    });
-    Some(lengths.sum::<usize>() / COMPRESSED_BYTES_PER_STEP)
+    request.cx.layout.library.has_tables().then_some(())?;
+    let lengths = (1..request.args.len()).filter_map(|at| Some(request.stored(at)?.bytes_to_expand()));
+    Some(lengths.sum::<usize>() / CODED_BYTES_PER_STEP)
 }
 
 pub(super) fn bit_search(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {

@@ -182,7 +182,7 @@ fn search(cx: &mut Context<'_>, args: &Args<'_>, grammar: GeoGrammar, may_store:
     let event = if grammar == GeoGrammar::SearchStore { "geosearchstore" } else { "georadiusstore" };
     let key = cx.key(args.at(destination));
     let is_polygon = matches!(query.shape, Some(SearchShape::Polygon(_)));
-    if is_polygon && (!result.is_empty() || cx.peek(&key).is_some()) {
+    if is_polygon && (!result.is_empty() || cx.peek_stored(&key).is_some()) {
         log_result(cx, key.bytes, &result);
     }
     store(cx, &key, result, event);

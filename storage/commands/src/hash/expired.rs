@@ -74,7 +74,7 @@ fn with_due<'c>(cx: &'c mut Context<'_>, key: &Key<'_>) -> Option<Edit<'c, Hash>
         repeat_unshared(cx.effects);
         return None;
     }
-    cx.peek(key)?;
+    cx.peek_stored(key)?;
     cx.database_of(key).occupied(key).and_then(Edit::new)
 }
 

@@ -50,8 +50,7 @@ impl<'a> Sketch<'a> {
     pub fn of(value: StoredString<'a>) -> Result<Self, CommandError> {
         match value {
             StoredString::Bytes(bytes) => Self::parse(bytes),
-            // A string that begins as a sketch does is never compressed.
-            StoredString::Int(_) | StoredString::Compressed(_) | StoredString::Paged(_) => Err(NOT_A_SKETCH),
+            StoredString::Int(_) | StoredString::Paged(_) => Err(NOT_A_SKETCH),
         }
     }
 

@@ -28,7 +28,8 @@ pub(crate) fn load(cx: &mut Context<'_>, command: Command, args: &Args<'_>) -> R
         return Ok(());
     }
     let candidates = if command.spec().needs == ValueNeed::Difference { &sources[..1] } else { &sources[..] };
-    let length = |key| cx.database_of(key).get(key).and_then(|entry| Some(entry.collection()?.len())).unwrap_or(0);
+    let length =
+        |key| cx.database_of(key).get_plain(key).and_then(|entry| Some(entry.collection()?.len())).unwrap_or(0);
     let counted = candidates.iter().zip(candidates.iter().map(length));
     let Some((walked, count)) = counted.min_by_key(|(_, count)| *count) else { return Ok(()) };
     let bytes = (count as u64).saturating_mul(PageSizes::USUAL.leaf_bytes as u64);
@@ -39,7 +40,7 @@ pub(crate) fn load(cx: &mut Context<'_>, command: Command, args: &Args<'_>) -> R
             return Ok(());
         }
     }
-    let members = cx.database_of(walked).get(walked).and_then(|entry| members_of(&*entry.collection()?));
+    let members = cx.database_of(walked).get_plain(walked).and_then(|entry| members_of(&*entry.collection()?));
     let look = |value: &Collection| members.iter().flatten().for_each(|member| look_up(value, member));
     sources.iter().try_for_each(|key| match cx.database_of(key).load_pages(key, false, &look) {
         Err(LoadError::TooLarge { .. }) => Ok(()),

@@ -16,7 +16,7 @@ const NOT_HELD: CommandError = CommandError::Text("ERR a time series is linked t
 #[must_use]
 pub fn may_have_partners(database: &Database, key: &Key<'_>) -> bool {
     !database.is_resident(key, Need::Head)
-        || database.get(key).and_then(|entry| with_series(entry, Series::has_links)) == Some(true)
+        || database.get_plain(key).and_then(|entry| with_series(entry, Series::has_links)) == Some(true)
 }
 
 impl SeriesContext for Adapter<'_, '_> {

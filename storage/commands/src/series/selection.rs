@@ -75,7 +75,7 @@ impl Selection {
             open = open_sample(&mut Adapter::without_key(cx), name)?;
         }
         let database = cx.shard_of(&key).database(number);
-        let Some(entry) = database.get(&key) else {
+        let Some(entry) = database.get_plain(&key) else {
             if let Some(series) = database.cold.as_ref().and_then(|cold| cold.series(name.clone(), key.hash)) {
                 let labels = database.labels.get(name).filter(|_| query.lists_labels()).cloned().unwrap_or_default();
                 self.matches.push((name.clone(), Selected::Cold(series, labels)));

@@ -127,7 +127,7 @@ fn pop_several(cx: &mut Context<'_>, args: &Args<'_>, count: usize) -> Result<()
     if taken.is_empty() {
         return Ok(());
     }
-    if cx.peek(&key).is_none() {
+    if cx.peek_stored(&key).is_none() {
         cx.log_deletion(&key, cx.effects.lazy_free.by_command);
     } else if cx.effects.recording || cx.effects.captured.is_some() {
         log_removed(cx, &key, &taken);

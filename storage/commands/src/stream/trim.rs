@@ -9,7 +9,7 @@ use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::stream::Stream;
 use simurgh_values::stream::entries::Entries;
 use simurgh_values::stream::id::{NewId, StreamId};
-use simurgh_values::stream::node::{self, NodeEntries};
+use simurgh_values::stream::node::NodeEntries;
 use std::ops::{Range, RangeInclusive};
 
 /// How groups' references to removed entries are handled.
@@ -320,7 +320,7 @@ impl Surplus {
         let (mut found, mut nodes) = (Self::default(), entries.nodes_between(StreamId::MIN, last));
         let mut left = excess(entries, trim.bound);
         while let Some((master, node)) = nodes.next() {
-            let valid = node::counts(node).valid;
+            let valid = node.valid();
             let (is_met, is_last) = match trim.bound {
                 // Redis looks no further than the node that would be the last to lose entries if no group referred to any.
                 TrimBound::Length(_) => (left == 0, !trim.is_replayed && left < valid),

@@ -36,7 +36,7 @@ pub(super) fn as_integer(value: StoredString<'_>) -> Result<i64, CommandError> {
     match value {
         StoredString::Int(number) => Ok(number),
         StoredString::Bytes(bytes) => parse_i64(bytes).ok_or(CommandError::NotAnInteger),
-        StoredString::Compressed(_) | StoredString::Paged(_) => Err(CommandError::NotAnInteger),
+        StoredString::Paged(_) => Err(CommandError::NotAnInteger),
     }
 }
 

@@ -55,7 +55,7 @@ pub(crate) fn reply_value(reply: &mut Reply, value: StoredString<'_>) {
     match value {
         StoredString::Int(number) => reply.bulk_integer(number),
         StoredString::Bytes(bytes) => reply.bulk(bytes),
-        StoredString::Compressed(_) | StoredString::Paged(_) => reply.bulk(&value.to_vec()),
+        StoredString::Paged(_) => reply.bulk(&value.to_vec()),
     }
 }
 

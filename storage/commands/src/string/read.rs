@@ -21,9 +21,7 @@ pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         }
         (Some(entry), reply) => match entry.string()? {
             StoredString::Bytes(bytes) => reply.bulk_inline(bytes),
-            other @ (StoredString::Int(_) | StoredString::Compressed(_) | StoredString::Paged(_)) => {
-                reply_value(reply, other)
-            }
+            other @ (StoredString::Int(_) | StoredString::Paged(_)) => reply_value(reply, other),
         },
         (None, reply) => reply.null(),
     }

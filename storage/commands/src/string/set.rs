@@ -62,7 +62,7 @@ impl<'a> SetOptions<'a> {
 /// | EXAT seconds | PXAT milliseconds | KEEPTTL]`: OK or null, or with GET the old value.
 #[inline(never)]
 pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    if args.len() == 3 && cx.settings.packing.string_codec.is_none() {
+    if args.len() == 3 {
         let key = cx.first_key(args);
         let value = StringValue::from_bytes(args.at(2));
         let old_type = cx.store_inline(&key, value, value.encoding(), Expiry::Clear);
@@ -110,11 +110,11 @@ fn answer(cx: &mut Context<'_>, key: &Key<'_>, options: &SetOptions<'_>) -> Resu
     }
     let condition = options.condition;
     let holds = condition == ValueCondition::Always
-        || match cx.write(key) {
+        || match cx.write_stored(key) {
             // A value of another type is there, or not, like a string.
             Some(_) if condition == ValueCondition::Present => true,
             Some(_) if condition == ValueCondition::Absent => false,
-            Some(entry) => condition.holds(Some(entry.view().string()?))?,
+            Some(entry) => condition.holds(Some(entry.stored().expand().view().string()?))?,
             None => condition.holds(None)?,
         };
     if holds {
@@ -170,7 +170,7 @@ fn set_expiring(
 /// `SETNX key value`: 1 if the key was set, 0 if it was there.
 pub fn setnx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
-    let is_new = cx.write(&key).is_none();
+    let is_new = cx.write_stored(&key).is_none();
     if is_new {
         cx.store(&key, StringValue::from_bytes(args.at(2)), Expiry::Clear);
         cx.notify(Class::STRING, "set", &key);

@@ -95,7 +95,7 @@ fn read_options<'a>(args: &Args<'a>, end: usize) -> Result<(ValueCondition<'a>, 
 
 /// Number of pairs whose key is there.
 fn count_present(cx: &mut Context<'_>, args: &Args<'_>, from: usize, end: usize) -> usize {
-    (from..end).step_by(2).filter(|index| cx.write(&cx.key(args.at(*index))).is_some()).count()
+    (from..end).step_by(2).filter(|index| cx.write_stored(&cx.key(args.at(*index))).is_some()).count()
 }
 
 fn store_pairs(cx: &mut Context<'_>, args: &Args<'_>, from: usize, end: usize, expiry: Expiry) {

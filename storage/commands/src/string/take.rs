@@ -86,7 +86,7 @@ pub fn getex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     match change {
         GetexExpiry::Nothing => {}
         GetexExpiry::Persist => {
-            if cx.peek(&key).is_some_and(|entry| entry.expires_at().is_some()) {
+            if cx.peek_stored(&key).is_some_and(|entry| entry.expires_at().is_some()) {
                 cx.set_expiry(&key, None);
                 cx.log_instead(&[b"PERSIST", key.bytes]);
                 cx.notify(Class::GENERIC, "persist", &key);

@@ -178,7 +178,7 @@ impl ColdKeys {
         while bytes < bytes_max && self.frozen.unencoded > 0 {
             let mut later = self.frozen.changes.range(self.frozen.encoded_until..);
             let Some((&place, change)) = later.find(|(_, change)| !change.is_encoded) else { break };
-            let entry = entries.get(&Key { bytes: &change.key, hash: place.0 });
+            let entry = entries.get(&Key { bytes: &change.key, hash: place.0 }).and_then(|entry| entry.plain());
             bytes += size_of::<EncodedChange>() + self.encode(place, entry);
             self.frozen.encoded_until = place;
         }

@@ -37,6 +37,7 @@ impl ColdKeys {
             let Some(slot) = entries.next_occupied(place.0).or_else(|| entries.next_occupied(0)) else { break };
             let position = if slot == place.0 { place.1 } else { 0 };
             let next = entries.scan(slot, position, |entry| {
+                let entry = entry.assume_plain();
                 looked += 1;
                 let is_listed = !(self.changed.is_empty() && self.frozen.is_empty());
                 let is_dirty = is_listed && self.is_dirty(&self.tier.hasher.key(entry.key()));
@@ -55,7 +56,8 @@ impl ColdKeys {
 impl Database {
     /// Takes a clean entry out of memory, unless it is pinned. Returns `None` for any other key.
     fn drop_entry(&mut self, key: &Key<'_>) -> Option<Entry> {
-        let entry = self.get(key).filter(|entry| self.cold.as_ref().is_some_and(|cold| !cold.is_pinned(*entry)))?;
+        let entry =
+            self.get_plain(key).filter(|entry| self.cold.as_ref().is_some_and(|cold| !cold.is_pinned(*entry)))?;
         let (facts, access) = (facts_of(entry), entry.access());
         let cold = self.cold.as_mut().filter(|cold| !cold.is_dirty(key))?;
         let space = cold.space.clone()?;

@@ -87,12 +87,13 @@ impl ExportPart {
         planted!(SnapshotOfOldValue, let changed = Arc::new(ChangedKeys::default()));
         let candidates = changed.iter().filter(|key| cold.has_stubs && covers(plan, key.slot()));
         let stubs = candidates.filter_map(|key| {
-            let entry = database.get(&key)?;
+            let entry = database.get_plain(&key)?;
             Some((key.bytes.to_vec(), head_of_stub(entry, &Stub::of(entry)?).encode()))
         });
         let paged = cold.paged.iter().map(|bytes| cold.tier.hasher.key(bytes));
         let paged = paged.filter(|key| changed.contains(key) && covers(plan, key.slot()));
-        let paged = paged.filter_map(|key| FrozenKey::of(database.get(&key)?, cold.is_outdated(key.bytes))).collect();
+        let paged =
+            paged.filter_map(|key| FrozenKey::of(database.get_plain(&key)?, cold.is_outdated(key.bytes))).collect();
         let (stubs, slots) = (stubs.collect(), database.slots());
         let range = |first: usize, last: usize| keys::heads(space, &ScanPlace::of_slot(first).hashes_until(last));
         let ranges = if !has_records {

@@ -97,7 +97,7 @@ impl Database {
         if let Some(large) = cold.large.get(key) {
             return Some(ValuePin::Whole(large.holders.clone()));
         }
-        let pages = self.get(&cold.tier.hasher.key(key))?.collection()?.pages()?.pin(&[]);
+        let pages = self.get_plain(&cold.tier.hasher.key(key))?.collection()?.pages()?.pin(&[]);
         Some(ValuePin::Pages(pages))
     }
 }

@@ -36,7 +36,9 @@ impl Shard {
     pub fn list_leftovers(&self, shard: usize, sweeps: &mut Vec<LeftoverSweep>) {
         for (_, database) in self.used_databases() {
             let Some(cold) = &database.cold else { continue };
-            for key in cold.paged.iter().filter(|key| database.get(&self.hasher.key(key)).is_some_and(needs_sweep)) {
+            for key in
+                cold.paged.iter().filter(|key| database.get_plain(&self.hasher.key(key)).is_some_and(needs_sweep))
+            {
                 let Some(space) = database.space() else {
                     // A sweep finds its database by the space, which the first checkpoint gives it.
                     cold.tier.has_leftovers_due.store(true, Relaxed);

@@ -10,7 +10,7 @@ use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
 use simurgh_protocol::planted;
 use simurgh_values::collection::Collection;
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::{EntryRef, StoredRef};
 use simurgh_values::primitives::key_hash::{Key, SLOTS, slot_of};
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering::Relaxed;
@@ -37,9 +37,9 @@ pub struct ListedKey<'a> {
 
 impl ListedKey<'_> {
     /// Calls `with` for an entry.
-    pub fn of_entry<R>(entry: EntryRef<'_>, with: impl FnOnce(ListedKey<'_>) -> R) -> R {
+    pub fn of_entry<R>(entry: StoredRef<'_>, with: impl FnOnce(ListedKey<'_>) -> R) -> R {
         entry.with_shown_type(|type_name| {
-            with(ListedKey { key: entry.key(), expires_at: entry.expires_at(), type_name })
+            entry.with_key(|key| with(ListedKey { key, expires_at: entry.expires_at(), type_name }))
         })
     }
 }
@@ -139,7 +139,7 @@ impl Database {
     ) -> Result<ScanPlace, LoadError> {
         self.merge(from, last_slot, limit.min(STEP_KEYS), |_, walked| {
             match walked {
-                Walked::Changed(entry) => ListedKey::of_entry(entry, &mut with),
+                Walked::Changed(entry) => ListedKey::of_entry(entry.into(), &mut with),
                 Walked::Stored(_, head) => {
                     with(ListedKey { key: head.key, expires_at: head.facts.expires_at, type_name: head.type_name });
                 }
@@ -194,7 +194,7 @@ impl Database {
             }
         }
         let frozen = cold.frozen.keys_in(&hashes).filter(|key| !cold.changed.contains(key));
-        for entry in cold.changed.keys_in(&hashes).chain(frozen).filter_map(|key| self.get(&key)) {
+        for entry in cold.changed.keys_in(&hashes).chain(frozen).filter_map(|key| self.get_plain(&key)) {
             with(&*view, Walked::Changed(entry))?;
         }
         Ok(end.map_or(behind, ScanPlace::of_hash))
@@ -217,7 +217,7 @@ impl Database {
     /// error, the last value may have been incomplete.
     pub fn for_each_value(&self, mut with: impl FnMut(EntryRef<'_>)) -> Result<(), LoadError> {
         let Some((cold, space)) = self.cold.as_ref().zip(self.space()) else {
-            self.for_each(with);
+            self.for_each(|entry| with(entry.expand().view()));
             return Ok(());
         };
         let (mut place, end) = (ScanPlace::of_slot(self.slots().start), self.slots().end);
@@ -225,7 +225,7 @@ impl Database {
             place = self.merge(place, end - 1, STEP_KEYS, |view, walked| {
                 let resident = match walked {
                     Walked::Changed(entry) => Some(entry),
-                    Walked::Stored(hash, head) => self.get(&Key { bytes: head.key, hash }),
+                    Walked::Stored(hash, head) => self.get_plain(&Key { bytes: head.key, hash }),
                 };
                 let head = match (resident.map(|entry| (entry, Stub::of(entry))), walked) {
                     (Some((entry, Some(stub))), _) => head_of_stub(entry, &stub),

@@ -160,7 +160,7 @@ impl Database {
     #[inline]
     pub fn with_pages<R>(&self, key: &Key<'_>, with: impl FnOnce(&Collection, &PageTree) -> R) -> Option<R> {
         self.cold.as_ref().filter(|cold| !cold.paged.is_empty())?;
-        let collection = self.get(key)?.collection()?;
+        let collection = self.get_plain(key)?.collection()?;
         Some(with(&collection, collection.pages()?))
     }
 
@@ -271,7 +271,7 @@ impl Database {
 
     /// Lets the closed chunks of a series go over to pages, or the pending entries of a stream in pages.
     pub fn page_in_place(&mut self, key: &Key<'_>) -> Option<()> {
-        let (cold, collection) = (self.cold.as_ref()?, self.get(key)?.collection()?);
+        let (cold, collection) = (self.cold.as_ref()?, self.get_plain(key)?.collection()?);
         let is_due = match (Stream::of(&collection), Series::of(&collection)) {
             (Some(stream), _) => {
                 collection.pages().is_some()
@@ -299,7 +299,7 @@ impl Database {
     }
 
     fn page_elements(&mut self, key: &Key<'_>) -> Option<Discarded> {
-        let (cold, collection) = (self.cold.as_ref()?, self.get(key)?.collection()?);
+        let (cold, collection) = (self.cold.as_ref()?, self.get_plain(key)?.collection()?);
         if !collection.may_be_paged() || collection.bytes() < cold.tier.paged_bytes_min() {
             return None;
         }

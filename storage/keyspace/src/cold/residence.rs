@@ -273,7 +273,7 @@ impl Database {
         if cold.counts.keys == 0 && !cold.has_stubs && !cold.has_uncounted_keys {
             return true;
         }
-        match self.get(key) {
+        match self.get_plain(key) {
             _ if cold.is_outdated(key.bytes) => false,
             Some(entry) => !cold.has_stubs || need == Need::Head || Stub::of(entry).is_none(),
             None => cold.unread.may_add(key.hash) || cold.is_known_absent(key),
@@ -305,7 +305,7 @@ impl Database {
         if self.is_resident(key, need) {
             return None;
         }
-        let stub = self.get(key).and_then(|entry| {
+        let stub = self.get_plain(key).and_then(|entry| {
             if self.is_outdated(key) {
                 return Some(Source::Outdated);
             }
@@ -326,7 +326,7 @@ impl Database {
     /// What loading the key whole takes, if a stub tells: the value, and its parts while it is built.
     #[must_use]
     pub fn bytes_to_load(&self, key: &Key<'_>) -> Option<u64> {
-        Stub::of(self.get(key)?).map(|stub| stub.parts.memory_bytes + stub.parts.bytes)
+        Stub::of(self.get_plain(key)?).map(|stub| stub.parts.memory_bytes + stub.parts.bytes)
     }
 
     /// Makes the key resident now. Unless its head is enough, all of its pages are loaded too.
@@ -381,7 +381,7 @@ impl Database {
     /// Does nothing if the key has been in memory since the fetch began, because the result may be outdated.
     fn install(&mut self, Fetched { fetch, found, .. }: Fetched) -> Result<(), LoadError> {
         let key = Key { bytes: &fetch.key, hash: fetch.hash };
-        let resident = self.get(&key).map(|entry| (Stub::of(entry), entry.expires_at(), entry.access()));
+        let resident = self.get_plain(&key).map(|entry| (Stub::of(entry), entry.expires_at(), entry.access()));
         let Some(cold) = &mut self.cold else { return Ok(()) };
         let stub_state = match (fetch.source, resident) {
             (Source::Key { ticket }, None) => {
@@ -407,8 +407,7 @@ impl Database {
         let (expires_at, access) = stub_state.unwrap_or_else(|| {
             (found.facts.expires_at, cold.tier.recent_uses.note_load(fetch.space, key.hash, found.access))
         });
-        let entry =
-            found.value.into_entry(key.bytes, expires_at, access).compressed(cold.tier.limits().packing.string_codec);
+        let entry = found.value.into_entry(key.bytes, expires_at, access);
         if let Some((parts, rdb_type)) = found.large {
             // A value that was built anew may take another amount of memory.
             let parts = Parts { memory_bytes: entry.view().memory() as u64, ..parts };

@@ -36,7 +36,7 @@ impl Database {
     /// Adds bytes to a key that has a string.
     pub fn append_text(&mut self, key: &Key<'_>, bytes: &[u8]) -> Result<(), LoadError> {
         self.load_without_pages(key, Need::ValueAtAnySize)?;
-        let end = self.get(key).and_then(|entry| entry.string().ok().map(|text| text.text_length())).unwrap_or(0);
+        let end = self.get_plain(key).and_then(|entry| entry.string().ok().map(|text| text.text_length())).unwrap_or(0);
         let touch =
             |value: &Collection| PagedString::of(value).into_iter().for_each(|it| it.touch(end..end + bytes.len()));
         self.load_pages(key, true, &touch)?;
@@ -79,7 +79,10 @@ impl Database {
             }
             Collection::Stream(slice) => {
                 let mut stream = Edit::<Stream>::new(entry)?;
-                are_new = slice.entries.nodes().all(|(id, node)| stream.entries.push_node(id, node.clone()).is_ok());
+                are_new = slice
+                    .entries
+                    .nodes()
+                    .all(|(id, node)| stream.entries.push_node(id, (*node.open()).clone()).is_ok());
                 stream.entries.last_id = stream.entries.last_id.max(slice.entries.last_id);
                 stream.entries.added += slice.entries.added;
             }

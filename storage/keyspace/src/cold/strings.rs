@@ -10,10 +10,10 @@ use crate::occupied::Occupied;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::sometimes;
 use simurgh_values::collection::{Collection, CollectionKind};
-use simurgh_values::compressed_string::HYPERLOGLOG_MAGIC;
 use simurgh_values::paged::PageSource;
 use simurgh_values::paged_string::PagedString;
 use simurgh_values::primitives::key_hash::Key;
+use simurgh_values::string::HYPERLOGLOG_MAGIC;
 use simurgh_values::string::{StoredString, StringEdit};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -83,7 +83,7 @@ impl Database {
     /// A string that `is_loaded` from a file may have had pages before. It gets them again if it would take far more room without.
     pub(super) fn page_whole_string(&mut self, key: &Key<'_>, is_loaded: bool) -> Option<()> {
         let tier = &self.cold.as_ref()?.tier;
-        let Ok(StoredString::Bytes(text)) = self.get(key)?.string() else { return None };
+        let Ok(StoredString::Bytes(text)) = self.get_plain(key)?.string() else { return None };
         let is_sparse = || text.iter().filter(|byte| **byte == 0).count() > text.len() / 2;
         let needs_pages = || text.len() >= PART_BYTES && (!tier.may_load(2 * text.len() as u64) || is_sparse());
         if text.len() < tier.huge_string_bytes() && !(is_loaded && needs_pages()) {

@@ -62,7 +62,7 @@ pub(super) fn facts_of(entry: EntryRef<'_>) -> KeyFacts {
         field.or_else(|| collection.newest_stream_expiry().map(InnerExpiry::Producer))
     });
     let inner_expiry = inner_expiry.unwrap_or(InnerExpiry::None);
-    KeyFacts { expires_at: entry.expires_at(), inner_expiry, bin: bin_of(entry) }
+    KeyFacts { expires_at: entry.expires_at(), inner_expiry, bin: bin_of(entry.into()) }
 }
 
 /// About what an entry adds to the size of the data in an engine.

@@ -1,7 +1,7 @@
 //! What the layers above look up in a database's memory, without knowing which part answers.
 
 use super::Database;
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::{EntryRef, StoredRef};
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::tables::slot_table::BucketHint;
 
@@ -9,8 +9,15 @@ impl Database {
     /// The key's entry, expired or not. A cold key has none: see [`Database::load`].
     #[must_use]
     #[inline]
-    pub fn get(&self, key: &Key<'_>) -> Option<EntryRef<'_>> {
+    pub fn get(&self, key: &Key<'_>) -> Option<StoredRef<'_>> {
         self.entries.get(key)
+    }
+
+    /// The same, unless it is shrunk. That is for callers that want something large, an extension's state, or a part of a storage engine.
+    #[must_use]
+    #[inline]
+    pub fn get_plain(&self, key: &Key<'_>) -> Option<EntryRef<'_>> {
+        self.get(key)?.plain()
     }
 
     /// Begins to load the bucket of the key with this hash.
@@ -20,12 +27,12 @@ impl Database {
     }
 
     /// Every entry.
-    pub fn for_each(&self, with: impl FnMut(EntryRef<'_>)) {
+    pub fn for_each(&self, with: impl FnMut(StoredRef<'_>)) {
         self.entries.for_each(with);
     }
 
     /// The entries of `slot`, which the shard owns.
-    pub fn entries_of_slot(&self, slot: usize) -> impl Iterator<Item = EntryRef<'_>> {
+    pub fn entries_of_slot(&self, slot: usize) -> impl Iterator<Item = StoredRef<'_>> {
         self.entries.of_slot(slot)
     }
 
@@ -37,7 +44,7 @@ impl Database {
 
     /// An entry with an expiry, chosen by a rank below [`Database::expiring`].
     #[must_use]
-    pub fn nth_expiring(&self, rank: usize) -> Option<EntryRef<'_>> {
+    pub fn nth_expiring(&self, rank: usize) -> Option<StoredRef<'_>> {
         self.expiries.nth(&self.entries, rank)
     }
 

@@ -7,7 +7,7 @@ pub(crate) use ranks::group_of_rank;
 
 use crate::expiry_index::ExpiryItem;
 use crate::tables::Tables;
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use simurgh_values::primitives::key_hash::{Key, slot_of};
 use simurgh_values::tables::slot_table::{BucketHint, BucketPosition, SlotTable};
 use std::ops::Range;
@@ -82,17 +82,28 @@ impl Entries {
         Some(EntryPosition { slot, place: table.find(key.hash, key.bytes)? })
     }
 
+    /// Where an entry with this hash is that `is_wanted`. Very rarely it has another hash, of which the table keeps the same bits.
+    pub(crate) fn find_by_hash(&self, hash: u64, is_wanted: impl Fn(StoredRef<'_>) -> bool) -> Option<EntryPosition> {
+        let slot = self.tables.index_of(self.own_slot(hash), hash);
+        Some(EntryPosition { slot, place: self.tables.get(slot)?.find_by_hash(hash, is_wanted)? })
+    }
+
     /// The key's entry, expired or not.
     #[must_use]
     #[inline]
-    pub fn get(&self, key: &Key<'_>) -> Option<EntryRef<'_>> {
+    pub fn get(&self, key: &Key<'_>) -> Option<StoredRef<'_>> {
         self.table(key.hash)?.get(key.hash, key.bytes)
     }
 
     /// The key behind an item of the index of expiries. Of several keys with equal items, any will do.
-    pub(crate) fn key_of(&self, item: ExpiryItem) -> Option<&[u8]> {
+    pub(crate) fn key_of(&self, item: ExpiryItem) -> Option<Vec<u8>> {
         let ExpiryItem { at, bucket } = item;
-        Some(self.table(bucket.partial_hash())?.find_near(bucket, |entry| entry.expires_at() == Some(at))?.key())
+        Some(
+            self.table(bucket.partial_hash())?
+                .find_near(bucket, |entry| entry.expires_at() == Some(at))?
+                .key()
+                .into_owned(),
+        )
     }
 
     /// Begins to load the bucket of the key with this hash.

@@ -1,14 +1,14 @@
 //! Finds a key by its rank, which is how a random key is drawn.
 
 use super::{Entries, GROUP};
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use simurgh_values::tables::slot_table::SlotTable;
 use std::ops::Range;
 
 impl Entries {
     /// The key that has `rank` others before it, in no particular order; every key has one rank below `len`.
     #[must_use]
-    pub fn nth(&self, rank: usize) -> Option<EntryRef<'_>> {
+    pub fn nth(&self, rank: usize) -> Option<StoredRef<'_>> {
         let (table, rank) = self.table_of_rank(rank, &self.groups, |_, table| table.len())?;
         table.nth(rank)
     }

@@ -1,7 +1,7 @@
 //! Walks and scans of a database's entries, in the order of its slots. `cold/listing.rs` walks cold keys too.
 
 use super::{Entries, GROUP};
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use simurgh_values::tables::slot_table::SlotTable;
 
 /// A walk prefetches this many entries before it reads them, so that their cache misses overlap.
@@ -9,7 +9,7 @@ const WALK_BATCH: usize = 64;
 
 impl Entries {
     /// Every entry.
-    pub fn for_each(&self, mut with: impl FnMut(EntryRef<'_>)) {
+    pub fn for_each(&self, mut with: impl FnMut(StoredRef<'_>)) {
         let mut batch = Vec::with_capacity(self.len.min(2 * WALK_BATCH));
         for own in self.slots_to_walk() {
             for table in self.tables.of_slot(own).iter().filter(|table| table.len() > 0) {
@@ -35,7 +35,7 @@ impl Entries {
     }
 
     /// One step of a scan of `slot`, which the shard owns. Returns the next position in it, 0 at its end.
-    pub fn scan(&self, slot: usize, position: u64, with: impl FnMut(EntryRef<'_>)) -> u64 {
+    pub fn scan(&self, slot: usize, position: u64, with: impl FnMut(StoredRef<'_>)) -> u64 {
         let place = self.tables.scan_place(slot - self.slots.start, position);
         place.position_after(self.tables.get(place.index).map_or(0, |table| table.scan(place.cursor, with)))
     }
@@ -46,7 +46,7 @@ impl Entries {
     }
 
     /// The entries of `slot`, which the shard owns.
-    pub fn of_slot(&self, slot: usize) -> impl Iterator<Item = EntryRef<'_>> {
+    pub fn of_slot(&self, slot: usize) -> impl Iterator<Item = StoredRef<'_>> {
         self.tables.of_slot(slot - self.slots.start).iter().flat_map(SlotTable::iter)
     }
 

@@ -4,7 +4,8 @@ use super::large::{begin, is_large};
 use crate::cold::{ChangedKeys, Stub};
 use crate::database::Database;
 use crate::entries::Entries;
-use simurgh_values::entry::{Entry, EntryRef};
+use crate::occupied::Found;
+use simurgh_values::entry::{Entry, StoredRef};
 use simurgh_values::handover::is_writing;
 use simurgh_values::handover::{SnapshotPiece, SnapshotPlan, StepBudget};
 use simurgh_values::primitives::key_hash::{Key, cluster_slot_at};
@@ -51,7 +52,8 @@ impl DatabaseCut {
         self.only = Some(keys.clone());
     }
 
-    fn leaves_out(&self, entry: EntryRef<'_>) -> bool {
+    fn leaves_out(&self, entry: StoredRef<'_>) -> bool {
+        let Some(entry) = entry.plain() else { return false };
         let lacks = |only: &Arc<ChangedKeys>| !only.contains(&self.plan.hasher.key(entry.key()));
         let is_in_pages = || entry.collection().is_some_and(|collection| collection.pages().is_some());
         self.only.as_ref().is_some_and(|only| lacks(only) || Stub::of(entry).is_some() || is_in_pages())
@@ -75,25 +77,25 @@ impl DatabaseCut {
         if entry.view().snapshot_mark() == snapshot_mark {
             return;
         }
-        if self.leaves_out(entry.view()) {
+        if self.leaves_out(entry.stored()) {
             self.left -= 1;
-        } else if is_large(entry.view(), &self.plan) {
+        } else if is_large(entry.stored(), &self.plan) {
             self.begin_with(entry.view().key());
             begin(entry, &self.plan, self.database);
         } else {
             let mut handed = std::mem::take(&mut self.handed);
             let before = handed.len();
-            self.see(entry.view(), &mut handed);
+            self.see(entry.stored(), &mut handed);
             self.plan.hand_over(handed.len() - before);
             self.handed = handed;
         }
         entry.set_snapshot_mark(snapshot_mark);
     }
 
-    fn see(&mut self, entry: EntryRef<'_>, out: &mut Vec<u8>) {
+    fn see(&mut self, entry: StoredRef<'_>, out: &mut Vec<u8>) {
         self.left -= 1;
         if !self.plan.is_cancelled() {
-            super::encode::entry(out, &self.plan, entry);
+            super::encode::entry(out, &self.plan, entry.expand().view());
             self.plan.count(1);
         }
     }
@@ -200,14 +202,14 @@ impl SnapshotState {
                 if entry.view().snapshot_mark() == snapshot_mark {
                     return;
                 }
-                if cut.leaves_out(entry.view()) {
+                if cut.leaves_out(entry.stored()) {
                     cut.left -= 1;
-                } else if is_large(entry.view(), &cut.plan) {
+                } else if is_large(entry.stored(), &cut.plan) {
                     cut.begin_with(entry.view().key());
                     begin(entry, &cut.plan, cut.database);
                 } else {
-                    looked_bytes += entry.view().memory();
-                    cut.see(entry.view(), &mut piece.bytes);
+                    looked_bytes += entry.stored().memory() + entry.stored().bytes_to_expand();
+                    cut.see(entry.stored(), &mut piece.bytes);
                 }
                 entry.set_snapshot_mark(snapshot_mark);
             });
@@ -249,7 +251,9 @@ impl Database {
 
     fn step_in_open(&mut self, cut: &mut DatabaseCut, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         while let Some(bytes) = cut.open.pop_front() {
-            let Some(mut entry) = self.resident(&cut.plan.hasher.key(&bytes)) else { continue };
+            let Some(mut entry) = self.found_resident(&cut.plan.hasher.key(&bytes)).and_then(Found::plain) else {
+                continue;
+            };
             let Some(mut collection) = entry.borrow_collection() else { continue };
             let mut stays = false;
             let visited = match collection.as_stepwise() {

@@ -2,13 +2,13 @@
 
 use super::encode;
 use simurgh_values::collection::Collection;
-use simurgh_values::entry::EntryRef;
+use simurgh_values::entry::StoredRef;
 use simurgh_values::handover::{Handover, RdbDialect, SnapshotFormat, SnapshotPlan};
 use std::sync::Arc;
 
 /// Whether a snapshot sees an entry in steps.
-pub(super) fn is_large(entry: EntryRef<'_>, plan: &SnapshotPlan) -> bool {
-    match entry.collection() {
+pub(super) fn is_large(entry: StoredRef<'_>, plan: &SnapshotPlan) -> bool {
+    match entry.plain_collection() {
         Some(collection) => {
             // Only a single RESTORE makes these with all that is to be known of them.
             let needs_restore = matches!(&*collection, Collection::Stream(_) | Collection::Extension(_));

@@ -70,6 +70,11 @@ pub trait Extension: Any + Debug + Send + Sync {
         None
     }
 
+    /// The whole value as one run of bytes, if it has such a form at present. The keyspace may then keep it shrunk.
+    fn packed(&self) -> Option<(&[u8], Unpacker)> {
+        None
+    }
+
     /// Makes an independent copy.
     fn duplicate(&self) -> Box<dyn Extension>;
 
@@ -83,6 +88,9 @@ pub trait Extension: Any + Debug + Send + Sync {
 ///
 /// The version is one that the type's [`StoredForm`] reads, or 0 for a native type.
 pub type Loader = fn(input: &mut dyn ValueInput, version: u16) -> Result<Box<dyn Extension>, LoadError>;
+
+/// Builds a value from the bytes that [`Extension::packed`] has given.
+pub type Unpacker = fn(&[u8]) -> Box<dyn Extension>;
 
 /// What all values of one type share.
 #[derive(Debug)]

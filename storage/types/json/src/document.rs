@@ -5,7 +5,7 @@ use crate::path::{Path, Work};
 use crate::stored::{FrozenJson, JSON};
 use crate::text;
 use crate::value::{Node, Value};
-use simurgh_extension::{Extension, ExtensionType, Frozen, size_class};
+use simurgh_extension::{Extension, ExtensionType, Frozen, Unpacker, size_class};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
 
@@ -60,6 +60,11 @@ impl Extension for Json {
 
     fn request_steps(&self, command: DataCommand, args: &Args<'_>) -> usize {
         crate::effort::steps(self, command, args)
+    }
+
+    fn packed(&self) -> Option<(&[u8], Unpacker)> {
+        let Node::Packed(bytes) = &self.root else { return None };
+        Some((bytes, |bytes| Box::new(Self { root: Node::Packed(bytes.into()) })))
     }
 
     fn duplicate(&self) -> Box<dyn Extension> {

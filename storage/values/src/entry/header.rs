@@ -8,7 +8,8 @@
 //! value:  bits 0..15 length of the value area, 15 expiry flag
 //! ```
 //!
-//! Encodings 0 to 5 are strings, and 6 to 11 the types of collections. A longer string than the length can say lies outside the entry.
+//! Encodings 0 to 4 are strings, 5 to 10 the types of collections, and 16 to 18 the shrunk forms.
+//! A longer string than the length can say lies outside the entry.
 
 use simurgh_protocol::shared_bytes::SHARED_VALUE_MIN;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -17,6 +18,8 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 pub(crate) const EXPIRY: usize = 8;
 /// The bits of `meta` that hold the encoding.
 pub(super) const ENCODING: u32 = 0x1f;
+/// The bit of the encodings that are shrunk.
+pub(super) const SHRUNK: u32 = 0x10;
 pub(super) const SNAPSHOT_MARK: u32 = 1 << 5;
 /// A key of this length or more has its length behind the header.
 pub(super) const LONG_KEY: usize = u16::MAX as usize;

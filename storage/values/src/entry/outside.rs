@@ -2,15 +2,12 @@
 //!
 //! * A large string is *shared*, so that it can stay in the buffer that received it and be sent without a copy.
 //! * A string is *separate* if the key would push it into the next size class. For example, 1,024 bytes beside a key take 1,280.
-//! * A *compressed* string is always outside, so that reading a plain one needs no further check.
 
 use super::header::entry_size;
 use super::{Encoding, Entry, EntryRef};
-use crate::compressed_string::{CompressedRef, compress};
 use crate::paged_string::PagedString;
 use crate::string::{StoredString, StringValue};
 use simurgh_extension::size_class;
-use simurgh_protocol::config::StringCodec;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_VALUE_MIN, SharedBytes};
 use std::ptr::NonNull;
@@ -27,15 +24,9 @@ type SeparatePointer = NonNull<[u8]>;
 pub(super) enum OutsideString {
     Shared(SharedBytes),
     Separate(Box<[u8]>),
-    Compressed(Box<[u8]>),
 }
 
 impl OutsideString {
-    /// The string that an entry with this encoding has in a box.
-    pub fn boxed_as(encoding: Encoding, bytes: Box<[u8]>) -> Self {
-        if encoding == Encoding::Compressed { Self::Compressed(bytes) } else { Self::Separate(bytes) }
-    }
-
     /// The form in which a new value lies outside its entry, if it does.
     #[inline]
     pub fn choose(
@@ -81,33 +72,6 @@ impl Entry {
         entry
     }
 
-    /// Compresses a string, if that saves memory.
-    pub fn compress(&mut self, codec: StringCodec) {
-        if let Ok(StoredString::Bytes(text)) = self.view().string()
-            && let Some(compressed) = compress(codec, text)
-        {
-            self.put_outside(OutsideString::Compressed(compressed), self.view().expires_at());
-        }
-    }
-
-    /// The same for a new entry, if there is a codec.
-    #[must_use]
-    #[inline]
-    pub fn compressed(mut self, codec: Option<StringCodec>) -> Self {
-        if let Some(codec) = codec {
-            self.compress(codec);
-        }
-        self
-    }
-
-    /// Makes a compressed string plain.
-    pub(super) fn decompress(&mut self) {
-        if let Ok(StoredString::Compressed(compressed)) = self.view().string() {
-            let text = compressed.text();
-            self.set_value(StringValue::Bytes(&text), Encoding::Raw);
-        }
-    }
-
     /// Replaces value and expiry.
     pub(super) fn put_outside(&mut self, string: OutsideString, expires_at: Option<i64>) {
         match string {
@@ -121,11 +85,6 @@ impl Entry {
                 let pointer: SeparatePointer = Box::leak(bytes).into();
                 // SAFETY: the pointer owns the box that was just given up.
                 unsafe { self.put_pointer(pointer, Encoding::Separate, expires_at) }
-            }
-            OutsideString::Compressed(bytes) => {
-                let pointer: SeparatePointer = Box::leak(bytes).into();
-                // SAFETY: the pointer owns the box that was just given up.
-                unsafe { self.put_pointer(pointer, Encoding::Compressed, expires_at) }
             }
         }
     }
@@ -144,8 +103,8 @@ impl Entry {
 
     /// Takes such a string out, leaving a string of no meaning.
     pub(super) fn take_outside(&mut self) -> Option<OutsideString> {
-        let (shared, boxed, encoding) =
-            (self.view().shared_pointer(), self.view().boxed_pointer(), self.view().encoding());
+        let shared = self.view().shared_pointer();
+        let boxed = self.view().separate_pointer();
         if shared.is_none() && boxed.is_none() {
             return None;
         }
@@ -153,11 +112,11 @@ impl Entry {
         // SAFETY: by the encoding rule the pointer owned a box. The entry has just given it up.
         unsafe {
             let shared = shared.map(|pointer| OutsideString::Shared(*Box::from_raw(pointer.as_ptr())));
-            shared.or_else(|| boxed.map(|pointer| OutsideString::boxed_as(encoding, Box::from_raw(pointer.as_ptr()))))
+            shared.or_else(|| boxed.map(|pointer| OutsideString::Separate(Box::from_raw(pointer.as_ptr()))))
         }
     }
 
-    /// The bytes of such a string, to be changed in place, unless it is compressed.
+    /// The bytes of such a string, to be changed in place.
     pub(super) fn outside_bytes_mut(&mut self) -> Option<&mut [u8]> {
         let (shared, separate) = (self.view().shared_pointer(), self.view().separate_pointer());
         // SAFETY: by the encoding rule the entry owns the box, and the result borrows `self` exclusively.
@@ -200,23 +159,16 @@ impl<'a> EntryRef<'a> {
         self.shared().cloned().or_else(|| self.paged_string().map(PagedString::to_shared))
     }
 
-    fn separate(&self) -> Option<&'a [u8]> {
-        self.boxed().filter(|_| self.encoding() == Encoding::Separate)
-    }
-
-    /// The allocation of a separate or compressed string.
-    pub(super) fn boxed(&self) -> Option<&'a [u8]> {
+    /// The allocation of a separate string.
+    pub(super) fn separate(&self) -> Option<&'a [u8]> {
         // SAFETY: by the encoding rule the entry owns the box, and the entry stays unchanged for `'a`.
-        self.boxed_pointer().map(|pointer| unsafe { pointer.as_ref() })
+        self.separate_pointer().map(|pointer| unsafe { pointer.as_ref() })
     }
 
     /// The value, if it is a string outside the entry.
     pub(super) fn outside_string(&self) -> Option<StoredString<'a>> {
-        let Some(bytes) = self.shared().map(|bytes| &**bytes).or_else(|| self.boxed()) else {
-            return self.paged_string().map(StoredString::Paged);
-        };
-        let is_compressed = self.encoding() == Encoding::Compressed;
-        Some(if is_compressed { StoredString::Compressed(CompressedRef(bytes)) } else { StoredString::Bytes(bytes) })
+        let bytes = self.shared().map(|bytes| &**bytes).or_else(|| self.separate());
+        bytes.map(StoredString::Bytes).or_else(|| self.paged_string().map(StoredString::Paged))
     }
 
     /// The value, if it is a string in pages.
@@ -227,7 +179,7 @@ impl<'a> EntryRef<'a> {
 
     /// The memory of a string outside the entry.
     pub(super) fn outside_memory(&self) -> usize {
-        let bytes = self.shared().map(SharedBytes::capacity).or_else(|| self.boxed().map(<[u8]>::len));
+        let bytes = self.shared().map(SharedBytes::capacity).or_else(|| self.separate().map(<[u8]>::len));
         bytes.map_or(0, size_class)
     }
 
@@ -237,11 +189,7 @@ impl<'a> EntryRef<'a> {
     }
 
     fn separate_pointer(&self) -> Option<SeparatePointer> {
-        self.boxed_pointer().filter(|_| self.encoding() == Encoding::Separate)
-    }
-
-    fn boxed_pointer(&self) -> Option<SeparatePointer> {
         // SAFETY: by the encoding rule the value area is such a pointer.
-        matches!(self.encoding(), Encoding::Separate | Encoding::Compressed).then(|| unsafe { self.read_value_area() })
+        (self.encoding() == Encoding::Separate).then(|| unsafe { self.read_value_area() })
     }
 }

@@ -3,8 +3,9 @@
 use super::*;
 use crate::collection::EmptyCollection;
 use crate::list::List;
+use crate::shrinking::{Saving, Table};
 use proptest::prelude::*;
-use simurgh_protocol::config::StringCodec;
+use simurgh_phrases::{Codebook, Sample};
 use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 
 #[test]
@@ -128,22 +129,22 @@ fn a_string_that_fills_its_size_class_lies_separately_until_it_grows() {
     entry.free();
 }
 
-#[test]
-fn a_compressed_string_stays_so_until_it_is_edited() {
-    let (text, codec) = (b"some text, ".repeat(100), Some(simurgh_protocol::config::StringCodec::Deflate));
-    let plain = Entry::new(b"k", StringValue::Bytes(&text), Encoding::Raw, Some(4), 3);
-    let mut entry = plain.compressed(codec).under(b"other");
-    entry.set_expiry(Some(9));
-    let copy = Entry::copy_of(entry.view(), b"copy", 3);
-    for view in [entry.view(), copy.view()] {
-        assert_eq!((view.encoding_name(), view.expires_at(), view.access()), ("raw", Some(9), 3));
-        assert!(view.memory() < 128 && view.string().unwrap().to_vec() == text);
-    }
-    entry.grow_value(text.len() + 1);
-    entry.value_bytes_mut()[0] = b'S';
-    assert!(matches!(entry.view().string(), Ok(StoredString::Bytes([b'S', b'o', .., b' ', 0]))));
-    copy.free();
-    entry.free();
+/// Shrinks the entry if it can be, changes its expiry and its place meanwhile, and expands it again.
+fn shrink_and_expand(entry: &mut Entry, key: &[u8]) {
+    let Some(shape) = entry.view().shape() else { return };
+    let table = Table::new(Codebook::learn(&Sample::default()), shape).unwrap();
+    let view = entry.view();
+    let expires_at = view.expires_at();
+    let Some(shrunk) = view.with_shrinkable(|parts| view.to_shrunk(parts, table.clone(), Saving::Any)) else { return };
+    entry.become_other(shrunk);
+    entry.set_expiry(expires_at.xor(Some(1)));
+    entry.relocate(&mut Relocation::new(|_| true));
+    entry.set_expiry(expires_at);
+    let stored = entry.stored();
+    assert!(stored.is_shrunk() && stored.has_key(key) && !stored.has_key(&[key, b"x"].concat()));
+    assert_eq!((&*stored.key(), stored.type_name(), stored.users_of_table()), (key, shape.type_name(), Some(2)));
+    entry.expand(key);
+    assert_eq!((std::sync::Arc::strong_count(&table), table.saved_bytes()), (1, 0));
 }
 
 #[derive(Clone, Debug)]
@@ -151,7 +152,7 @@ enum Change {
     Set(Vec<u8>, Option<i64>),
     Grow(usize),
     Expire(Option<i64>),
-    Compress,
+    Shrink,
     Rename(Vec<u8>),
     Copy,
     Relocate,
@@ -169,7 +170,7 @@ fn change() -> impl Strategy<Value = Change> {
         (bytes(), any::<Option<i64>>()).prop_map(|(value, expires_at)| Change::Set(value, expires_at)),
         length().prop_map(Change::Grow),
         any::<Option<i64>>().prop_map(Change::Expire),
-        Just(Change::Compress),
+        Just(Change::Shrink),
         bytes().prop_map(Change::Rename),
         Just(Change::Copy),
         Just(Change::Relocate),
@@ -204,7 +205,7 @@ fn apply(change: Change, mut entry: Entry, model: &mut Parts) -> Entry {
             entry.set_expiry(expires_at);
             model.expires_at = expires_at;
         }
-        Change::Compress => entry.compress(StringCodec::Lz4),
+        Change::Shrink => shrink_and_expand(&mut entry, &model.key),
         Change::Rename(key) => {
             entry = entry.under(&key);
             model.key = key;

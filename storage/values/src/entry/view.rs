@@ -1,6 +1,6 @@
 //! Reading an entry. The layout and encoding rules are stated in `entry.rs`.
 
-use super::header::{ENCODING, EXPIRY, Header, SNAPSHOT_MARK};
+use super::header::{ENCODING, EXPIRY, Header, SHRUNK, SNAPSHOT_MARK};
 use super::{Encoding, FIRST_TYPE};
 use crate::collection_word::{CollectionRef, Type};
 use crate::string::StoredString;
@@ -8,7 +8,7 @@ use simurgh_extension::size_class;
 use simurgh_protocol::CommandError;
 use std::ptr::NonNull;
 
-/// A borrowed entry.
+/// A borrowed entry that is plain.
 #[derive(Clone, Copy, Debug)]
 pub struct EntryRef<'a> {
     base: NonNull<u8>,
@@ -81,6 +81,23 @@ impl<'a> EntryRef<'a> {
     #[must_use]
     #[inline]
     pub fn key(&self) -> &'a [u8] {
+        debug_assert!(!self.is_shrunk(), "only a plain entry is read so");
+        self.key_area()
+    }
+
+    #[inline]
+    pub(super) fn is_shrunk(&self) -> bool {
+        self.header().meta() & SHRUNK != 0
+    }
+
+    #[inline]
+    pub(super) fn value_area(&self) -> &'a [u8] {
+        // SAFETY: the range is one of the parts that `size()` adds up.
+        unsafe { self.slice(self.value_start(), self.value_length()) }
+    }
+
+    #[inline]
+    pub(super) fn key_area(&self) -> &'a [u8] {
         let (start, length) = self.key_span();
         // SAFETY: the range is one of the parts that `size()` adds up.
         unsafe { self.slice(start, length) }
@@ -92,8 +109,7 @@ impl<'a> EntryRef<'a> {
         if self.is_indirect() {
             return self.outside_string().ok_or(CommandError::WrongType);
         }
-        // SAFETY: the range is one of the parts that `size()` adds up.
-        let bytes = unsafe { self.slice(self.value_start(), self.value_length()) };
+        let bytes = self.value_area();
         if self.encoding() == Encoding::Int {
             return Ok(StoredString::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))));
         }
@@ -138,10 +154,7 @@ impl<'a> EntryRef<'a> {
             (_, Some(collection)) => collection.encoding_name(),
             (Encoding::Int, None) => "int",
             (Encoding::Embstr, None) => "embstr",
-            (
-                Encoding::Raw | Encoding::Shared | Encoding::Separate | Encoding::Compressed | Encoding::Collection,
-                None,
-            ) => "raw",
+            (Encoding::Raw | Encoding::Shared | Encoding::Separate | Encoding::Collection, None) => "raw",
         }
     }
 

@@ -115,6 +115,16 @@ impl Hash {
         0
     }
 
+    /// The list of pairs, if that is its form.
+    pub(crate) fn pairs(&self) -> Option<&Listpack> {
+        if let PackedForm::Packed(list) = self.0.get() { Some(list) } else { None }
+    }
+
+    /// A hash whose [`Hash::pairs`] this list was.
+    pub(crate) fn of_own_pairs(list: Listpack) -> Self {
+        Self(PackedOr::packed(list))
+    }
+
     fn shape(&self) -> HashShape<'_> {
         match self.0.get() {
             PackedForm::Packed(list) => HashShape::Packed(list, PAIR),

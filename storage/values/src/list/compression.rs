@@ -1,4 +1,5 @@
-//! `list-compress-depth`: the nodes that are at least that far from both ends are compressed, as in Redis.
+//! `list-compress-depth`: the nodes that are at least that far from both ends are compressed, as in Redis. Without it, the
+//! keyspace shrinks the inner nodes.
 //!
 //! Compression changes no element, so a snapshot need not hear of it.
 
@@ -6,6 +7,7 @@ use super::ListEnd;
 use super::limit::ListLimit;
 use super::node::ListNode;
 use super::quicklist::Quicklist;
+use crate::shrinking::NodeShrinker;
 
 /// A change in the middle splits and merges nodes within this distance.
 const CHANGE_REACH: usize = 3;
@@ -56,7 +58,25 @@ impl Quicklist {
         &self.nodes[index]
     }
 
-    fn recode(&mut self, index: usize, with: fn(&mut ListNode)) {
+    /// Offers to `shrink` the nodes that pushes have moved inwards.
+    pub fn shrink_closed_nodes(&mut self, shrink: &mut NodeShrinker<'_>) {
+        let last = self.nodes.len().saturating_sub(1);
+        let front = 1..last.min(1 + std::mem::take(&mut self.pushed_front) as usize);
+        let back = last.saturating_sub(std::mem::take(&mut self.pushed_back) as usize).max(front.end).max(1)..last;
+        for index in front.chain(back) {
+            self.recode(index, |node| node.shrink(shrink));
+        }
+    }
+
+    /// Offers the inner node with this number to `shrink`. Returns the next number, unless there is no such node.
+    pub fn shrink_node(&mut self, number: usize, shrink: &mut NodeShrinker<'_>) -> Option<usize> {
+        (number + 2 < self.nodes.len()).then(|| {
+            self.recode(number + 1, |node| node.shrink(shrink));
+            number + 1
+        })
+    }
+
+    fn recode(&mut self, index: usize, with: impl FnOnce(&mut ListNode)) {
         let node = &mut self.nodes[index];
         self.bytes -= node.bytes();
         with(node);

@@ -21,6 +21,7 @@ use crate::packed::listpack::{Item, Listpack};
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::paged::PageTree;
 use crate::relocation::Relocation;
+use crate::shrinking::NodeShrinker;
 use node::{NodeIter, position};
 use quicklist::{ListPosition, Quicklist};
 
@@ -52,6 +53,32 @@ impl List {
             PackedForm::Paged(_) => {}
         }
         0
+    }
+
+    /// The listpack of a small list.
+    pub(crate) fn listpack(&self) -> Option<&Listpack> {
+        if let PackedForm::Packed(list) = self.0.get() { Some(list) } else { None }
+    }
+
+    /// A list whose [`List::listpack`] this was.
+    pub(crate) fn of_own_listpack(list: Listpack) -> Self {
+        Self(PackedOr::packed(list))
+    }
+
+    #[inline]
+    pub(crate) fn has_closed_nodes(&self) -> bool {
+        matches!(self.0.get(), PackedForm::Large(list) if list.pushed_front | list.pushed_back > 0)
+    }
+
+    pub(crate) fn shrink_closed_nodes(&mut self, shrink: &mut NodeShrinker<'_>) {
+        if let PackedForm::Large(list) = self.0.get_mut() {
+            list.shrink_closed_nodes(shrink);
+        }
+    }
+
+    pub(crate) fn shrink_node(&mut self, number: usize, shrink: &mut NodeShrinker<'_>) -> Option<usize> {
+        let PackedForm::Large(list) = self.0.get_mut() else { return None };
+        list.shrink_node(number, shrink)
     }
 
     /// A list of packed nodes and large elements as a file has them, in order; empty nodes are left out.

@@ -1,10 +1,11 @@
 //! A node of a large list: a packed list of some elements, or one element that is too large to be packed.
 //!
-//! Either may be compressed. A reader then gets a temporary copy, and a change expands the node.
+//! Either may be compressed, by `list-compress-depth` or by a learned table. A reader then gets a temporary copy, and a change expands the node.
 
 use super::limit::ListLimit;
 use crate::codec::lzf;
 use crate::packed::listpack::{self, Item, Listpack};
+use crate::shrinking::{NodeShrinker, ShrunkNode};
 use simurgh_extension::size_class;
 
 /// A node.
@@ -27,10 +28,16 @@ enum Body {
 
 #[derive(Clone, Debug)]
 struct CompressedBody {
-    lzf: Box<[u8]>,
+    form: CompressedForm,
     /// Bytes before compression.
     length: usize,
     is_plain: bool,
+}
+
+#[derive(Clone, Debug)]
+enum CompressedForm {
+    Lzf(Box<[u8]>),
+    Shrunk(ShrunkNode),
 }
 
 /// A shorter node is not worth compressing.
@@ -38,11 +45,26 @@ const COMPRESSED_BYTES_MIN: usize = 48;
 
 impl CompressedBody {
     fn expand(&self) -> Body {
-        let bytes = lzf::decompress(&self.lzf, self.length).expect("this node has compressed the bytes itself");
-        if self.is_plain {
-            return Body::Plain(Box::new(bytes.into_boxed_slice()));
+        let build = |bytes: &[u8]| {
+            if self.is_plain {
+                Body::Plain(Box::new(bytes.into()))
+            } else {
+                Body::Packed(Listpack::from_own_bytes(bytes))
+            }
+        };
+        match &self.form {
+            CompressedForm::Lzf(lzf) => {
+                build(&lzf::decompress(lzf, self.length).expect("this node has compressed the bytes itself"))
+            }
+            CompressedForm::Shrunk(node) => node.expand(build),
         }
-        Body::Packed(Listpack::from_own_bytes(&bytes))
+    }
+
+    fn stored_bytes(&self) -> &[u8] {
+        match &self.form {
+            CompressedForm::Lzf(lzf) => lzf,
+            CompressedForm::Shrunk(node) => node.coded(),
+        }
     }
 }
 
@@ -92,7 +114,7 @@ impl ListNode {
         match &self.body {
             Body::Packed(list) => list.as_bytes(),
             Body::Plain(text) => text,
-            Body::Compressed(body) => &body.lzf,
+            Body::Compressed(body) => body.stored_bytes(),
         }
     }
 
@@ -148,9 +170,22 @@ impl ListNode {
         let bytes = self.body.as_ref().as_bytes();
         let Some(lzf) = (bytes.len() >= COMPRESSED_BYTES_MIN).then(|| lzf::compress(bytes)).flatten() else { return };
         if size_class(size_of::<CompressedBody>()) + size_class(lzf.len()) < self.bytes() {
-            let body = CompressedBody { lzf: lzf.as_slice().into(), length: bytes.len(), is_plain: self.is_plain() };
-            self.body = Body::Compressed(Box::new(body));
+            self.put_compressed(CompressedForm::Lzf(lzf.as_slice().into()));
         }
+    }
+
+    /// Offers the node to `shrink`, unless it is compressed.
+    pub fn shrink(&mut self, shrink: &mut NodeShrinker<'_>) {
+        if !self.is_compressed()
+            && let Some(node) = shrink(self.stored_bytes())
+        {
+            self.put_compressed(CompressedForm::Shrunk(node));
+        }
+    }
+
+    fn put_compressed(&mut self, form: CompressedForm) {
+        let body = CompressedBody { form, length: self.stored_bytes().len(), is_plain: self.is_plain() };
+        self.body = Body::Compressed(Box::new(body));
     }
 
     #[inline]
@@ -176,7 +211,7 @@ impl ListNode {
         match &self.body {
             Body::Packed(list) => list.bytes(),
             Body::Plain(text) => size_class(text.len()),
-            Body::Compressed(body) => size_class(size_of::<CompressedBody>()) + size_class(body.lzf.len()),
+            Body::Compressed(body) => size_class(size_of::<CompressedBody>()) + size_class(body.stored_bytes().len()),
         }
     }
 

@@ -36,6 +36,9 @@ pub(super) struct Quicklist {
     pub bytes: usize,
     /// No packed node has, or has had, more bytes than this.
     pub packed_max: usize,
+    /// The nodes that pushes have added at each end since the keyspace last shrank the ones behind them.
+    pub pushed_front: u32,
+    pub pushed_back: u32,
     /// The state of a snapshot that has not finished this structure.
     pub unsaved: HandoverSlot<ListHandover>,
 }
@@ -195,6 +198,8 @@ impl Quicklist {
             None => {
                 let index = if end == ListEnd::Front { 0 } else { self.nodes.len() };
                 self.insert_node(index, ListNode::of(item, limit));
+                let pushed = if end == ListEnd::Front { &mut self.pushed_front } else { &mut self.pushed_back };
+                *pushed = pushed.saturating_add(1);
                 self.compress_behind(end, limit);
             }
         }

@@ -58,6 +58,11 @@ impl Intset {
         Self(PackedBlock::new(IntsetHeader { width: 2, count: 0 }, &[]))
     }
 
+    /// A copy of an intset of this process, which needs no check.
+    pub(crate) fn from_own_bytes(bytes: &[u8]) -> Self {
+        Self(PackedBlock::new(IntsetHeader::read(bytes), &bytes[HEADER..]))
+    }
+
     /// Takes bytes from elsewhere, of which every one is checked. An empty set is a good one.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Malformed> {
         let (header, body) = bytes.split_at_checked(HEADER).ok_or(Malformed)?;

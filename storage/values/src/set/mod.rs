@@ -91,6 +91,11 @@ impl Set {
         0
     }
 
+    /// A set whose intset or listpack had these bytes.
+    pub(crate) fn from_own_bytes(bytes: &[u8]) -> Self {
+        Self(PackedOr::packed(PackedSet::from_own_bytes(bytes)))
+    }
+
     /// A set of integers.
     #[must_use]
     pub fn of_ints(set: Intset) -> Self {

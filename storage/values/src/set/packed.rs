@@ -43,12 +43,23 @@ pub(crate) enum PackedSetForm<I, L> {
     List(L),
 }
 
+#[inline]
+fn is_width(head: u32) -> bool {
+    matches!(head, 2 | 4 | 8)
+}
+
 impl PackedSet {
     #[inline]
     fn is_ints(&self) -> bool {
         // SAFETY: the invariant: whichever it is, the word points to a block of at least four bytes, aligned to four.
         let head = unsafe { self.0.head.read() };
-        matches!(u32::from_le(head), 2 | 4 | 8)
+        is_width(u32::from_le(head))
+    }
+
+    /// A set whose intset or listpack had these bytes.
+    pub fn from_own_bytes(bytes: &[u8]) -> Self {
+        let is_ints = bytes.first_chunk().is_some_and(|head| is_width(u32::from_le_bytes(*head)));
+        if is_ints { Intset::from_own_bytes(bytes).into() } else { Listpack::from_own_bytes(bytes).into() }
     }
 
     /// The set, to be read.

@@ -8,18 +8,24 @@ use super::id::StreamId;
 use super::node::{self, EntryCounts, NodeEntries, StreamEntry};
 use super::paged::Nodes;
 use super::radix;
+use super::stored::{LastRead, StoredNode};
 use crate::handover::HandoverSlot;
 use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack};
 use crate::paged::{Leaf, PageTree, Place};
 use crate::relocation::Relocation;
+use crate::shrinking::{NodeCursor, NodeShrinker};
 use simurgh_protocol::config::Packing;
 use std::collections::BTreeMap;
 
 /// The most bytes that an entry or a node may have, whatever the settings say.
 const NODE_BYTES_MAX: usize = 1 << 30;
 /// A node's bytes beside its listpack: a place in a B-tree that is filled in ascending order.
-const NODE_OVERHEAD: usize = (size_of::<StreamId>() + size_of::<Listpack>()) * 2;
+const NODE_OVERHEAD: usize = (size_of::<StreamId>() + size_of::<StoredNode>()) * 2;
+/// So many of the last nodes stay plain. Consumers mostly read them.
+const PLAIN_LAST_NODES: usize = 2;
+/// A shorter stream keeps no copy of a shrunk node, which would cost much of what it saves.
+const CACHING_NODES_MIN: usize = 16;
 
 /// The most bytes that an entry takes beside its names and values, and the node's counts more than before.
 const HEADS_MAX: usize = 64;
@@ -57,11 +63,22 @@ fn packed_length<'a>(texts: impl Iterator<Item = &'a [u8]>) -> usize {
     texts.map(|text| Item::from(text).packed_length()).fold(0, usize::saturating_add)
 }
 
+fn id_at(cursor: u128) -> StreamId {
+    StreamId::new((cursor >> 64) as u64, cursor as u64)
+}
+
+fn cursor_behind(id: StreamId) -> Option<u128> {
+    (u128::from(id.ms) << 64 | u128::from(id.seq)).checked_add(1)
+}
+
 /// A stream's entries, and the counters that outlive deleted ones.
 #[derive(Clone, Debug, Default)]
 pub struct Entries {
     /// Empty if there are `pages`.
-    pub(super) nodes: BTreeMap<StreamId, Listpack>,
+    pub(super) nodes: BTreeMap<StreamId, StoredNode>,
+    last_read: LastRead,
+    /// The nodes that appends have added since the keyspace last shrank the ones before them.
+    appended_nodes: u32,
     pub(super) pages: Option<Box<PageTree>>,
     pub(super) length: u64,
     pub(super) first_id: StreamId,
@@ -82,9 +99,36 @@ pub struct Entries {
 impl Entries {
     /// A step of a defragmentation: moves the first node from the id `cursor` on. Returns where to go on.
     pub(crate) fn relocate(&mut self, cursor: u128, relocation: &mut Relocation) -> Option<u128> {
-        let (id, node) = self.nodes.range_mut(StreamId::new((cursor >> 64) as u64, cursor as u64)..).next()?;
-        relocation.renew(node, Listpack::as_bytes);
-        (u128::from(id.ms) << 64 | u128::from(id.seq)).checked_add(1)
+        let (id, node) = self.nodes.range_mut(id_at(cursor)..).next()?;
+        relocation.renew(node, StoredNode::stored_bytes);
+        cursor_behind(*id)
+    }
+
+    #[inline]
+    pub(crate) fn has_closed_nodes(&self) -> bool {
+        self.appended_nodes > 0
+    }
+
+    /// Offers to `shrink` the nodes that appends have moved inwards. The first one stays plain for trims.
+    pub(crate) fn shrink_closed_nodes(&mut self, shrink: &mut NodeShrinker<'_>) {
+        let count = std::mem::take(&mut self.appended_nodes) as usize;
+        for node in self.nodes.values_mut().skip(1).rev().skip(PLAIN_LAST_NODES).take(count) {
+            self.bytes -= node.bytes();
+            node.shrink(shrink);
+            self.bytes += node.bytes();
+        }
+    }
+
+    /// Offers the first inner node from the id `cursor` on to `shrink`. Returns where to go on, unless there is no such node.
+    pub(crate) fn shrink_node(&mut self, cursor: NodeCursor, shrink: &mut NodeShrinker<'_>) -> Option<NodeCursor> {
+        self.last_read.forget();
+        let from = id_at(cursor).max(*self.nodes.keys().nth(1)?);
+        let last = *self.nodes.keys().nth_back(PLAIN_LAST_NODES)?;
+        let (id, node) = self.nodes.range_mut(from..).next().filter(|(id, _)| **id <= last)?;
+        self.bytes -= node.bytes();
+        node.shrink(shrink);
+        self.bytes += node.bytes();
+        cursor_behind(*id)
     }
 
     /// How many there are.
@@ -125,7 +169,7 @@ impl Entries {
         if !self.nodes.contains_key(&id) {
             self.radix_nodes += radix::nodes_added_by(id, &self.nodes);
         }
-        self.nodes.insert(id, node);
+        self.nodes.insert(id, StoredNode::Plain(node));
     }
 
     /// The nodes, as DUMP and RDB have them: each under its id.
@@ -137,12 +181,14 @@ impl Entries {
     /// The nodes that may have entries between two ids.
     #[must_use]
     pub fn nodes_between(&self, from: StreamId, to: StreamId) -> Nodes<'_> {
+        let last_read = (self.nodes.len() >= CACHING_NODES_MIN).then_some(&self.last_read);
         match self.pages() {
-            _ if from > to => Nodes::in_memory(self.nodes.range(StreamId::MAX..StreamId::MAX)),
+            _ if from > to => Nodes::in_memory(self.nodes.range(StreamId::MAX..StreamId::MAX), None),
             Some(tree) => Nodes::of_pages(tree, from, to),
-            None => Nodes::in_memory(
-                self.nodes.range(self.nodes.range(..=from).next_back().map_or(from, |(id, _)| *id)..=to),
-            ),
+            None => {
+                let first = self.nodes.range(..=from).next_back().map_or(from, |(id, _)| *id);
+                Nodes::in_memory(self.nodes.range(first..=to), last_read)
+            }
         }
     }
 
@@ -159,9 +205,11 @@ impl Entries {
         self.hand_over(master);
         let node = self.nodes.get_mut(&master).expect("it was just found");
         let before = node.bytes();
-        edit(node);
-        self.bytes = self.bytes - before + node.bytes();
-        if node::counts(node).valid == 0 {
+        self.last_read.forget();
+        let list = node.expanded();
+        edit(list);
+        self.bytes = self.bytes - before + list.bytes();
+        if node::counts(list).valid == 0 {
             self.drop_node(master);
         }
     }
@@ -203,18 +251,24 @@ impl Entries {
         let packed = packed_length(pairs.clone());
         self.hand_over_last();
         let has_room = |node: &Listpack| limits.has_room(node, text) && node.fits(packed + HEADS_MAX);
-        let last_page = self.pages.as_ref().and_then(|_| self.nodes().next_back()).filter(|(_, node)| has_room(node));
+        let last_page =
+            self.pages.as_ref().and_then(|_| self.nodes().next_back()).filter(|(_, node)| has_room(&node.open()));
         match (last_page.map(|(master, _)| master), self.nodes.last_entry()) {
             (Some(master), _) => self.change_node(master, |node| node::append(node, master, id, pairs)),
-            (None, Some(mut last)) if has_room(last.get()) => {
-                let (master, node) = (*last.key(), last.get_mut());
-                let before = node.bytes();
+            (None, Some(mut last)) if has_room(&last.get().open()) => {
+                let master = *last.key();
+                let before = last.get().bytes();
+                if matches!(last.get(), StoredNode::Shrunk(_)) {
+                    self.last_read.forget();
+                }
+                let node = last.get_mut().expanded();
                 node::append(node, master, id, pairs);
                 self.bytes = self.bytes - before + node.bytes();
             }
             (None, _) => {
                 let mut node = node::new(pairs.clone());
                 node::append(&mut node, id, id, pairs);
+                self.appended_nodes = self.appended_nodes.saturating_add(1);
                 self.insert_node(id, node);
             }
         }
@@ -303,13 +357,13 @@ impl Entries {
     pub fn first_node(&self) -> Option<(u64, StreamId)> {
         let (master, node) = self.nodes().next()?;
         let last = NodeEntries::new(master, node).last_ever().unwrap_or(master);
-        Some((node::counts(node).valid, last))
+        Some((node.valid(), last))
     }
 
     /// Removes the first node with all its entries. How many those were.
     pub fn remove_first_node(&mut self) -> u64 {
         let Some((master, node)) = self.nodes().next() else { return 0 };
-        let valid = node::counts(node).valid;
+        let valid = node.valid();
         self.length -= valid;
         match &mut self.pages {
             Some(tree) => tree.remove_ranks(0..valid as usize),
@@ -323,6 +377,7 @@ impl Entries {
         if let Some(node) = self.nodes.remove(&master) {
             self.radix_nodes -= radix::nodes_added_by(master, &self.nodes);
             self.bytes -= node.bytes();
+            self.last_read.forget();
             if let Some(unsaved) = &mut *self.unsaved {
                 unsaved.keep(master, || node);
             }

@@ -4,10 +4,10 @@
 //! Nodes added after the cut are skipped. An unwritten node is copied before it changes, and kept if it is removed.
 
 use super::producer_handover::ProducersHandover;
+use super::stored::StoredNode;
 use super::{Entries, Producers, Stream, StreamId};
 use crate::codec::string::Sink;
 use crate::handover::{Handover, HandoverSlot, RdbDialect, SnapshotPiece, StepBudget, Stepwise};
-use crate::packed::listpack::Listpack;
 use crate::stream::encode::{StreamForm, write_counters, write_node};
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -19,7 +19,7 @@ pub(super) struct EntriesHandover {
     /// Nodes of the cut that are not written.
     left: usize,
     /// Nodes that have changed or gone since.
-    kept: BTreeMap<StreamId, Listpack>,
+    kept: BTreeMap<StreamId, StoredNode>,
     /// The node that was written last.
     passed: Option<StreamId>,
     /// The last node at the cut.
@@ -54,7 +54,7 @@ impl StepProgress {
 
 impl EntriesHandover {
     /// A node is about to change, or has been removed; keeps what `node` gives if it is unseen.
-    pub fn keep(&mut self, master: StreamId, node: impl FnOnce() -> Listpack) {
+    pub fn keep(&mut self, master: StreamId, node: impl FnOnce() -> StoredNode) {
         let is_unseen = Some(master) > self.passed && master <= self.last && !self.kept.contains_key(&master);
         if is_unseen && !self.record.is_cancelled() {
             let node = node();
@@ -66,7 +66,7 @@ impl EntriesHandover {
     /// Writes nodes, of those that are there or were kept; whether all of them are written.
     fn visit(
         &mut self,
-        nodes: &BTreeMap<StreamId, Listpack>,
+        nodes: &BTreeMap<StreamId, StoredNode>,
         pace: &mut StepProgress,
         piece: &mut SnapshotPiece,
     ) -> bool {
@@ -171,8 +171,8 @@ impl Stepwise for Stream {
     }
 }
 
-fn save(id: StreamId, node: &Listpack, out: &mut Sink<'_>) -> u64 {
-    write_node(out, id, node);
+fn save(id: StreamId, node: &StoredNode, out: &mut Sink<'_>) -> u64 {
+    write_node(out, id, &node.open());
     1
 }
 

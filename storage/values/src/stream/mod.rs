@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `id`, `node`, `entries` | ids, the packed nodes, the entries as a whole |
 //! | `group`, `groups`, `group_index`, `pending_list`, `lag` | consumer groups, their pending entries and their lag |
+//! | `stored` | a node in memory, which may be shrunk |
 //! | `paged` | the nodes as pages of a storage engine |
 //! | `released` | pending entries without a consumer (XNACK) |
 //! | `producers` | the records by which `XADD IDMP` finds duplicates |
@@ -24,6 +25,7 @@ mod producer_handover;
 pub(crate) mod producers;
 mod radix;
 mod released;
+mod stored;
 
 pub use entries::{Entries, EntryRange, NodeLimits};
 pub use group::{ConsumerGroup, StreamConsumer};
@@ -34,6 +36,7 @@ pub use paged::{Nodes, id_of};
 pub use pending_list::{ConsumerId, PendingEntry, PendingList, PendingRange};
 pub use producers::{Producer, ProducerLimits, Producers};
 pub use released::Released;
+pub use stored::{NodeView, OpenNode};
 
 use crate::paged::PageTree;
 

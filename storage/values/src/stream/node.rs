@@ -12,6 +12,7 @@
 //! backwards.
 
 use super::id::StreamId;
+use super::stored::OpenNode;
 use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack, ListpackIter};
 
@@ -136,13 +137,14 @@ pub struct StreamEntry<'a> {
     pub(super) at: usize,
     is_deleted: bool,
     fields: usize,
-    /// The names, if they are the master's.
-    names: Option<ListpackIter<'a>>,
-    /// The values, or names and values in turn.
-    rest: ListpackIter<'a>,
+    node: OpenNode<'a>,
+    /// Where the names are, if they are the master's.
+    names: Option<usize>,
+    /// Where the values are, or names and values in turn.
+    rest: usize,
 }
 
-impl<'a> StreamEntry<'a> {
+impl StreamEntry<'_> {
     /// How many fields it has.
     #[must_use]
     pub fn fields(&self) -> usize {
@@ -150,8 +152,10 @@ impl<'a> StreamEntry<'a> {
     }
 
     /// Names and values in turn.
-    pub fn items(&self) -> impl Iterator<Item = Item<'a>> + use<'a> {
-        let (mut names, mut rest, mut is_name) = (self.names.clone(), self.rest.clone(), false);
+    pub fn items(&self) -> impl Iterator<Item = Item<'_>> {
+        let mut names = self.names.map(|at| self.node.iter_from(at));
+        let mut rest = self.node.iter_from(self.rest);
+        let mut is_name = false;
         (0..self.fields * 2).map_while(move |_| {
             is_name = !is_name;
             match &mut names {
@@ -165,18 +169,20 @@ impl<'a> StreamEntry<'a> {
 /// The entries of a node that are not deleted, from either end.
 #[derive(Clone)]
 pub struct NodeEntries<'a> {
-    node: &'a Listpack,
+    node: OpenNode<'a>,
     master: StreamId,
-    names: ListpackIter<'a>,
+    /// Where the master's names are.
+    names: usize,
     fields: usize,
     front: usize,
     back: usize,
 }
 
 impl<'a> NodeEntries<'a> {
-    pub fn new(master: StreamId, node: &'a Listpack) -> Self {
-        let head = Master::of(node);
-        Self { node, master, names: head.names, fields: head.fields, front: head.first, back: node.end() }
+    pub fn new(master: StreamId, node: impl Into<OpenNode<'a>>) -> Self {
+        let node = node.into();
+        let head = Master::of(&node);
+        Self { master, names: head.names.position(), fields: head.fields, front: head.first, back: node.end(), node }
     }
 
     /// The entry at `at`, and the offset after it.
@@ -186,10 +192,11 @@ impl<'a> NodeEntries<'a> {
         let is_same = flags & SAME_FIELDS != 0;
         let fields = if is_same { self.fields } else { count(&mut iter) };
         let id = StreamId::new(self.master.ms.wrapping_add(ms as u64), self.master.seq.wrapping_add(seq as u64));
-        let rest = iter.clone();
+        let rest = iter.position();
         iter.skip_elements(if is_same { fields } else { fields * 2 } + 1);
-        let names = is_same.then(|| self.names.clone());
-        (StreamEntry { id, at, is_deleted: flags & DELETED != 0, fields, names, rest }, iter.position())
+        let names = is_same.then_some(self.names);
+        let node = self.node.clone();
+        (StreamEntry { id, at, is_deleted: flags & DELETED != 0, fields, node, names, rest }, iter.position())
     }
 
     /// The last entry that was ever put in, deleted or not.

@@ -1,7 +1,7 @@
 //! The entries of a stream in pages: each leaf is a node, and a rank counts entries. Groups and producers stay in memory.
 
+use super::stored::{LastRead, NodeView, StoredNode};
 use super::{Entries, StreamId, radix};
-use crate::packed::listpack::Listpack;
 use crate::paged::{Leaf, Leaves, PageSource, PageTree, Place, TreeKind};
 use std::collections::{BTreeMap, btree_map};
 use std::ops::Range;
@@ -56,7 +56,7 @@ impl Entries {
     /// The same entries and counters, in pages.
     pub(crate) fn to_pages(&self, source: &Arc<dyn PageSource>) -> Self {
         let mut tree = PageTree::new(TreeKind::Nodes, source);
-        self.nodes().for_each(|(id, node)| tree.add_leaf(&id.to_bytes(), Leaf::Node(node.clone())));
+        self.nodes().for_each(|(id, node)| tree.add_leaf(&id.to_bytes(), Leaf::Node((*node.open()).clone())));
         let mut entries = Self::of_pages(tree, self.first_id);
         (entries.last_id, entries.max_deleted_id, entries.added) = (self.last_id, self.max_deleted_id, self.added);
         entries
@@ -90,13 +90,16 @@ pub struct Nodes<'a>(NodeRange<'a>);
 
 #[derive(Clone)]
 enum NodeRange<'a> {
-    InMemory(btree_map::Range<'a, StreamId, Listpack>),
+    InMemory(btree_map::Range<'a, StreamId, StoredNode>, Option<&'a LastRead>),
     Paged(Leaves<'a>),
 }
 
 impl<'a> Nodes<'a> {
-    pub(super) fn in_memory(range: btree_map::Range<'a, StreamId, Listpack>) -> Self {
-        Self(NodeRange::InMemory(range))
+    pub(super) fn in_memory(
+        range: btree_map::Range<'a, StreamId, StoredNode>,
+        last_read: Option<&'a LastRead>,
+    ) -> Self {
+        Self(NodeRange::InMemory(range, last_read))
     }
 
     /// For pages: goes on from the node that begins with the entry of this rank.
@@ -114,13 +117,17 @@ impl<'a> Nodes<'a> {
 }
 
 impl<'a> Iterator for Nodes<'a> {
-    type Item = (StreamId, &'a Listpack);
+    type Item = (StreamId, NodeView<'a>);
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         match &mut self.0 {
-            NodeRange::InMemory(nodes) => nodes.next().map(|(id, node)| (*id, node)),
-            NodeRange::Paged(leaves) => leaves.next().map(|found| (id_of(found.key), found.leaf.node())),
+            NodeRange::InMemory(nodes, last_read) => {
+                nodes.next().map(|(id, node)| (*id, NodeView::of_stored(*id, node, *last_read)))
+            }
+            NodeRange::Paged(leaves) => {
+                leaves.next().map(|found| (id_of(found.key), NodeView::of_page(found.leaf.node())))
+            }
         }
     }
 }
@@ -129,8 +136,12 @@ impl DoubleEndedIterator for Nodes<'_> {
     #[inline]
     fn next_back(&mut self) -> Option<Self::Item> {
         match &mut self.0 {
-            NodeRange::InMemory(nodes) => nodes.next_back().map(|(id, node)| (*id, node)),
-            NodeRange::Paged(leaves) => leaves.next_back().map(|found| (id_of(found.key), found.leaf.node())),
+            NodeRange::InMemory(nodes, last_read) => {
+                nodes.next_back().map(|(id, node)| (*id, NodeView::of_stored(*id, node, *last_read)))
+            }
+            NodeRange::Paged(leaves) => {
+                leaves.next_back().map(|found| (id_of(found.key), NodeView::of_page(found.leaf.node())))
+            }
         }
     }
 }

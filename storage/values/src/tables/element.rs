@@ -2,7 +2,8 @@
 //! so are the fields of hashes.
 #![allow(unsafe_code)]
 
-use crate::entry::{Entry, EntryRef};
+use crate::entry::{Entry, EntryRef, StoredRef};
+use crate::tables::slot_table::same_bytes;
 use std::ptr::NonNull;
 
 /// Something with a key, owned through one pointer.
@@ -39,8 +40,14 @@ pub unsafe trait Element: Sized {
     /// Looks at an element that is owned.
     fn view_of(&self) -> Self::View<'_>;
 
-    /// The element's key.
+    /// The element's key, as it is stored.
     fn key(view: Self::View<'_>) -> &[u8];
+
+    /// Whether the element has this key.
+    #[inline(always)]
+    fn has_key(view: Self::View<'_>, key: &[u8]) -> bool {
+        same_bytes(Self::key(view), key)
+    }
 
     /// Allocated bytes of the element.
     fn bytes(view: Self::View<'_>) -> usize;
@@ -56,7 +63,7 @@ const _: () = {
 
 // SAFETY: an entry's raw pointer is its allocation, which it owns alone. It holds bytes or a collection, which is thread-safe (see above).
 unsafe impl Element for Entry {
-    type View<'a> = EntryRef<'a>;
+    type View<'a> = StoredRef<'a>;
     const LOAD: usize = 8;
     const IS_LONG: bool = true;
 
@@ -72,23 +79,27 @@ unsafe impl Element for Entry {
     }
 
     #[inline]
-    unsafe fn view<'a>(raw: NonNull<u8>) -> EntryRef<'a> {
+    unsafe fn view<'a>(raw: NonNull<u8>) -> StoredRef<'a> {
         // SAFETY: the caller keeps the entry alive and unchanged for `'a`, which is also `EntryRef::from_raw`'s rule.
-        unsafe { EntryRef::from_raw(raw) }
+        unsafe { EntryRef::from_raw(raw) }.into()
     }
 
     #[inline]
-    fn view_of(&self) -> EntryRef<'_> {
-        self.view()
+    fn view_of(&self) -> StoredRef<'_> {
+        self.stored()
     }
 
     #[inline]
     fn key(view: Self::View<'_>) -> &[u8] {
-        // The inherent method borrows for as long as the entry.
-        EntryRef::key(&view)
+        view.key_area()
     }
 
-    fn bytes(view: EntryRef<'_>) -> usize {
+    #[inline(always)]
+    fn has_key(view: StoredRef<'_>, key: &[u8]) -> bool {
+        view.has_key(key)
+    }
+
+    fn bytes(view: StoredRef<'_>) -> usize {
         simurgh_extension::size_class(view.size())
     }
 

@@ -24,6 +24,7 @@ mod compare;
 mod walk;
 pub use bucket::BucketPosition;
 pub(crate) use bucket::UnreadElement;
+pub(crate) use compare::same_bytes;
 pub(crate) use walk::Elements;
 
 /// Words keep sixteen bits of hash, so a table has at most this many buckets and chains beyond.
@@ -184,11 +185,21 @@ impl<E: Element> SlotTable<E> {
     /// Finds the element of a key.
     #[inline(always)]
     pub fn find(&self, hash: u64, key: &[u8]) -> Option<BucketPosition<E>> {
+        self.find_by_hash(
+            hash,
+            #[inline(always)]
+            |element| E::has_key(element, key),
+        )
+    }
+
+    /// Finds an element that `is_wanted`, among those that have the bits of `hash` that a table keeps.
+    #[inline(always)]
+    pub fn find_by_hash(&self, hash: u64, is_wanted: impl Fn(E::View<'_>) -> bool) -> Option<BucketPosition<E>> {
         if self.buckets.is_null() {
             return None;
         }
         // SAFETY: by the rule the mask keeps the index within the array, and the table is borrowed.
-        unsafe { Bucket::find(self.buckets.add(self.index_of(hash)), hash, key) }
+        unsafe { Bucket::find(self.buckets.add(self.index_of(hash)), hash, is_wanted) }
     }
 
     /// The element of a key.

@@ -19,6 +19,7 @@ use simurgh_storage::rdb::write::Access;
 use simurgh_storage::rdb::{TYPE_MODULE, TYPE_STRING};
 use simurgh_storage::residence::each_needed_key;
 use simurgh_storage::series::may_have_partners;
+use simurgh_storage::shrinking::Loading;
 use simurgh_storage::values::codec::cursor::RdbFault;
 use simurgh_storage::{Context, Database, Edit, Effects, Key, Random, Shard, Shards};
 use std::sync::Arc;
@@ -117,6 +118,7 @@ pub(super) struct LoadWorker {
     effects: Effects,
     random: Random,
     cache: LoadCache,
+    _learns: Loading,
 }
 
 impl LoadWorker {
@@ -130,6 +132,7 @@ impl LoadWorker {
             reply: Reply::default(),
             effects,
             random: Random::new(context.seed),
+            _learns: Loading::begin(&context.layout.library),
             cache: LoadCache::new(context.live.config.max_memory_bytes, workers),
         }
     }
@@ -231,12 +234,13 @@ impl LoadWorker {
             return Err(RecoveryError::Repeated { path: path.to_owned(), offset: entry.offset });
         }
         let access = access_field(&self.context, entry.access, now_ms);
-        let codec = self.context.live.storage.packing.string_codec;
-        let built = value.into_entry(key.bytes, entry.expire_at_ms, access).compressed(codec);
+        let built = value.into_entry(key.bytes, entry.expire_at_ms, access);
         if let Some(ties) = self.context.skipped.ties.as_ref().filter(|_| entry.kind == TYPE_MODULE) {
             ties.lock().note(entry.database, built.view());
         }
         database.insert_entry(&key, built);
+        database.shrink_loaded(&key);
+        self.context.layout.library.learn_now();
         Ok(())
     }
 
@@ -297,7 +301,7 @@ impl LoadWorker {
         if database.get(&key).is_none() {
             database.insert_loaded(&key, LoadedValue::Collection(elements), raw.expire_at_ms, access);
             if let Some((ties, entry)) =
-                context.skipped.ties.as_ref().filter(|_| raw.kind == TYPE_MODULE).zip(database.get(&key))
+                context.skipped.ties.as_ref().filter(|_| raw.kind == TYPE_MODULE).zip(database.get_plain(&key))
             {
                 ties.lock().note(raw.database, entry);
             }
@@ -335,6 +339,7 @@ impl LoadWorker {
         }
         self.note_outdated_keys(record, args, is_left_out);
         reply.truncate(0);
+        self.context.layout.library.learn_now();
         self.reply = reply;
         self.context.layout.tier.iter().for_each(|tier| self.cache.trim(tier, &mut self.share.shards));
         Ok(())
@@ -440,6 +445,7 @@ impl LoadWorker {
             no_touch: false,
             origin: Origin::Replay,
             discarded: &mut discarded,
+            copy: None,
             shards: &mut self.share,
         };
         let succeeded = simurgh_storage::execute(command, &mut cx, args, None);

@@ -149,6 +149,7 @@ impl PlacementFixture {
             no_touch: false,
             origin: Origin::Transaction,
             discarded: &mut Vec::new(),
+            copy: None,
             shards: &mut self.watched,
         };
         execute(command, &mut cx, &args, None);

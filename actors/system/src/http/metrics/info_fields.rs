@@ -143,6 +143,9 @@ const GAUGES: &[(&str, &str)] = &[
     ("watching_clients", "redis_watching_clients"),
     ("audit_last_write_status", "simurgh_audit_last_write_status"),
     ("audit_queued_bytes", "simurgh_audit_queued_bytes"),
+    ("compression_tables", "simurgh_compression_tables"),
+    ("mem_compression_tables", "simurgh_compression_tables_bytes"),
+    ("used_memory_dataset_plain", "simurgh_memory_used_dataset_plain_bytes"),
 ];
 
 const COUNTERS: &[(&str, &str)] = &[

@@ -45,7 +45,7 @@ pub(super) fn write(out: &mut Sink<'_>, stream: &Stream) {
 pub(crate) fn write_as(out: &mut Sink<'_>, stream: &Stream, form: StreamForm) {
     let entries = &stream.entries;
     write_length(out, entries.node_count());
-    entries.nodes().for_each(|(id, node)| write_node(out, id, node));
+    entries.nodes().for_each(|(id, node)| write_node(out, id, &node.open()));
     write_counters(out, entries);
     write_groups(out, stream, form);
 }
@@ -82,7 +82,7 @@ fn write_producers(out: &mut Sink<'_>, producers: &Producers) {
 pub(super) fn write_oldest(out: &mut Sink<'_>, stream: &Stream) {
     let (entries, groups) = (&stream.entries, &stream.groups);
     write_length(out, entries.node_count());
-    entries.nodes().for_each(|(id, node)| write_node(out, id, node));
+    entries.nodes().for_each(|(id, node)| write_node(out, id, &node.open()));
     write_length(out, entries.len());
     write_id(out, entries.last_id);
     write_length(out, groups.len() as u64);

@@ -11,7 +11,6 @@
 //! * **Chain**: the last word of a chained bucket is not used, and alone owns the box of the next bucket.
 #![allow(unsafe_code)]
 
-use super::compare::same_bytes;
 use crate::entry::Entry;
 use crate::primitives::key_hash::{hash_with, tag_of};
 use crate::tables::element::Element;
@@ -91,12 +90,16 @@ impl<E: Element> Bucket<E> {
         BucketElements { bucket: self, ways: equal_bytes(u64::from_le_bytes(self.head), tag_of(hash)) & self.used() }
     }
 
-    /// Finds the element of a key in the chain that begins at `first`.
+    /// Finds the element with this hash that `is_wanted`, in the chain that begins at `first`.
     ///
     /// # Safety
     /// `first` is null or a live bucket, which nothing changes meanwhile. It is a pointer, because the result may be used to write.
     #[inline(always)]
-    pub unsafe fn find(first: *mut Self, hash: u64, key: &[u8]) -> Option<BucketPosition<E>> {
+    pub unsafe fn find(
+        first: *mut Self,
+        hash: u64,
+        is_wanted: impl Fn(E::View<'_>) -> bool,
+    ) -> Option<BucketPosition<E>> {
         let mut at = NonNull::new(first)?;
         loop {
             // SAFETY: the caller's bucket is alive, and by the chain rule so is each later one.
@@ -108,7 +111,7 @@ impl<E: Element> Bucket<E> {
                     // The value lies behind the key, often on the next line: it is on its way while the key is compared.
                     element.prefetch_second_line();
                 }
-                if element.low_hash() == hash as u16 && same_bytes(E::key(element.view()), key) {
+                if element.low_hash() == hash as u16 && is_wanted(element.view()) {
                     return Some(BucketPosition { bucket: at, way: way as u8 });
                 }
             }

@@ -2,7 +2,7 @@
 
 /// `one == other`, without a call for the common lengths of keys: two overlapping pieces cover 8 to 32 bytes.
 #[inline(always)]
-pub(super) fn same_bytes(one: &[u8], other: &[u8]) -> bool {
+pub(crate) fn same_bytes(one: &[u8], other: &[u8]) -> bool {
     #[inline(always)]
     fn same_ends<const N: usize>(one: &[u8], other: &[u8]) -> bool {
         one.first_chunk::<N>() == other.first_chunk() && one.last_chunk::<N>() == other.last_chunk()

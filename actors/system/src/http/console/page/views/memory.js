@@ -33,7 +33,7 @@ function totals(context) {
     fill(
       tiles,
       tile("Used", size(info.used_memory), `peak ${size(info.used_memory_peak)}`),
-      tile("Keys and values", size(info.used_memory_dataset), "in all databases, with indexes"),
+      tile("Keys and values", size(info.used_memory_dataset), `${size(info.used_memory_dataset_plain)} plain, with indexes`),
       tile("Resident", size(info.used_memory_rss), `of ${size(info.total_system_memory)} installed`),
       tile("Limit", +info.maxmemory ? size(info.maxmemory) : "None", info.maxmemory_policy),
     ),

@@ -1,0 +1,251 @@
+//! A *kind* is the keys of one database that have one type and one prefix. Kinds never share a table, so a writer can learn from the
+//! size of a value only what is common in its own kind.
+//!
+//! ```text
+//! Waiting ── enough bytes ──> Sampling ── a full sample ──> Learning ── a table, or none ──> Waiting, now longer
+//! ```
+
+use super::lesson::{Learned, Lesson};
+use simurgh_phrases::Sample;
+use simurgh_values::shrinking::{Saving, Shape, Table};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A longer text before the first separator is no prefix, but a part of the name.
+const PREFIX_BYTES_MAX: usize = 64;
+
+/// A kind is sampled after so many bytes. With much less, the table would take what it saves.
+const FIRST_WAIT_BYTES: usize = 192 << 10;
+/// A table that does well is compared with a new one after so many bytes, and then less and less often.
+const REVIEW_WAIT_BYTES: usize = 64 << 20;
+const WAIT_BYTES_MAX: usize = 1 << 30;
+/// A sample of this size is learned in about 15 ms.
+const SAMPLE_BYTES: usize = 256 << 10;
+/// A review takes a larger one, which gives up to a tenth more.
+const REVIEW_SAMPLE_BYTES: usize = 1 << 20;
+/// So many short keys are a sample too.
+const SAMPLE_RECORDS_MAX: usize = 4096;
+/// A sample takes so much of one value, because a phrase needs many records.
+const RECORD_BYTES_MAX: usize = 2048;
+/// A table is judged by what it has saved of so many bytes.
+const TRIAL_BYTES: usize = 128 << 10;
+/// A sample is given up after so many tidyings. It holds copies of data that may have been deleted.
+const SAMPLE_AGE_MAX: u8 = 6;
+/// A table that nothing uses goes after so many tidyings. A new one needs time to get its first keys.
+const UNUSED_AGE_MAX: u8 = 2;
+
+/// The text of a key up to its first colon or slash. Keys without one have the empty prefix.
+#[inline]
+pub(super) fn prefix_of(key: &[u8]) -> &[u8] {
+    let length = key.iter().take(PREFIX_BYTES_MAX).position(|byte| matches!(byte, b':' | b'/'));
+    &key[..length.unwrap_or(0)]
+}
+
+/// Something that could be shrunk.
+pub(super) struct Offer<'a> {
+    /// Empty for a node.
+    pub key: &'a [u8],
+    pub text: &'a [u8],
+    /// A hash. A sample takes each key, and each node, only once.
+    pub identity: u64,
+    /// Whether it was just written. What a walk finds may have been offered before.
+    pub is_new: bool,
+}
+
+enum Stage {
+    Waiting { bytes_left: usize },
+    Sampling { sample: Sample, taken: BTreeSet<u64>, age: u8 },
+    Learning,
+}
+
+/// What a table has saved of late.
+#[derive(Default)]
+struct Trial {
+    offered_bytes: usize,
+    ever_saved_before: u64,
+    /// The most that it has saved in a trial, in 256ths.
+    best_share: usize,
+}
+
+pub(super) struct Kind {
+    pub id: u64,
+    /// Tells it from an earlier kind with the same id, whose lesson may still come back.
+    pub serial: u64,
+    shape: Shape,
+    pub table: Option<Arc<Table>>,
+    stage: Stage,
+    trial: Trial,
+    /// Tables that were made in a row, and then rejected, given up or replaced early.
+    setbacks: u32,
+    reviews: u32,
+    unused_age: u8,
+}
+
+impl Kind {
+    pub fn new(id: u64, serial: u64, shape: Shape) -> Self {
+        let stage = Stage::Waiting { bytes_left: FIRST_WAIT_BYTES };
+        Self { id, serial, shape, table: None, stage, trial: Trial::default(), setbacks: 0, reviews: 0, unused_age: 0 }
+    }
+
+    pub fn is_sampling(&self) -> bool {
+        matches!(self.stage, Stage::Sampling { .. })
+    }
+
+    /// Whether it wants to see every key. Otherwise some are enough to count.
+    pub fn is_busy(&self) -> bool {
+        self.table.is_some() || self.is_sampling()
+    }
+
+    /// How many bytes it lacks for its first sample, unless it is past that.
+    pub fn lacking_bytes(&self) -> Option<usize> {
+        let Stage::Waiting { bytes_left } = self.stage else { return None };
+        (self.table.is_none() && self.setbacks == 0).then_some(bytes_left)
+    }
+
+    /// Counts an offer that stands for `weight` like it. Returns whether a sample is due.
+    pub fn count(&mut self, offer: &Offer<'_>, weight: usize, saving: Saving) -> bool {
+        let bytes = (offer.key.len() + offer.text.len()) * weight;
+        if offer.is_new && saving == Saving::Worthwhile {
+            self.try_table(bytes);
+        }
+        let Stage::Waiting { bytes_left } = &mut self.stage else { return false };
+        // Otherwise each walk would bring the next lesson nearer, and that would call for a walk.
+        if offer.is_new || (self.table.is_none() && self.setbacks == 0) {
+            *bytes_left = bytes_left.saturating_sub(bytes);
+        }
+        *bytes_left == 0 || (saving == Saving::Any && self.reviews < 3)
+    }
+
+    pub fn begin_sample(&mut self) {
+        self.stage = Stage::Sampling { sample: Sample::default(), taken: BTreeSet::new(), age: 0 };
+    }
+
+    /// Adds an offer to the sample, if one is being taken. Returns the lesson once it is full.
+    pub fn sample(&mut self, offer: &Offer<'_>, saving: Saving) -> Option<Lesson> {
+        let bytes_max = if self.table.is_some() && self.setbacks == 0 { REVIEW_SAMPLE_BYTES } else { SAMPLE_BYTES };
+        let Stage::Sampling { sample, taken, .. } = &mut self.stage else { return None };
+        if !taken.insert(offer.identity) {
+            return None;
+        }
+        if offer.key.is_empty() {
+            // A node has many elements, so its parts count as different records.
+            for part in offer.text.chunks(RECORD_BYTES_MAX / 2) {
+                sample.add(&[part]);
+            }
+        } else {
+            let parts = offer.text.chunks(RECORD_BYTES_MAX);
+            let drawn = offer.identity.rotate_left(24) as usize % parts.len().max(1);
+            sample.add(&[offer.key, parts.into_iter().nth(drawn).unwrap_or_default()]);
+        }
+        let records_max = match saving {
+            Saving::Worthwhile => SAMPLE_RECORDS_MAX,
+            Saving::Any => 16_usize.saturating_pow(self.reviews).min(SAMPLE_RECORDS_MAX),
+        };
+        (sample.text_bytes() >= bytes_max || sample.records() >= records_max).then(|| self.end_sample(saving))?
+    }
+
+    fn end_sample(&mut self, saving: Saving) -> Option<Lesson> {
+        let Stage::Sampling { sample, .. } = std::mem::replace(&mut self.stage, Stage::Learning) else { return None };
+        Some(Lesson {
+            kind: self.id,
+            serial: self.serial,
+            shape: self.shape,
+            sample,
+            rival: self.table.clone(),
+            saving,
+        })
+    }
+
+    /// Takes the result of its lesson.
+    pub fn learn(&mut self, learned: Learned) {
+        if let Some(table) = learned.table {
+            self.retire_table();
+            self.table = Some(table);
+        }
+        if self.table.is_none() {
+            return self.set_back();
+        }
+        let bytes_left = REVIEW_WAIT_BYTES << self.reviews.min((WAIT_BYTES_MAX / REVIEW_WAIT_BYTES).ilog2());
+        self.stage = Stage::Waiting { bytes_left };
+        self.reviews = self.reviews.saturating_add(1);
+        self.trial.best_share = 0;
+    }
+
+    fn retire_table(&mut self) {
+        if let Some(table) = self.table.take() {
+            table.is_retired.store(true, Relaxed);
+        }
+        self.trial = Trial::default();
+        self.unused_age = 0;
+    }
+
+    /// The next lesson comes soon, but later with each setback. So data that keeps changing costs little.
+    fn set_back(&mut self) {
+        let wait = FIRST_WAIT_BYTES.saturating_mul(8_usize.saturating_pow(self.setbacks + 1)).min(WAIT_BYTES_MAX);
+        self.setbacks = self.setbacks.saturating_add(1).min(16);
+        let bytes_left = if let Stage::Waiting { bytes_left } = self.stage { bytes_left } else { wait };
+        self.stage = Stage::Waiting { bytes_left: if self.table.is_some() { bytes_left.min(wait) } else { wait } };
+    }
+
+    /// Notes bytes that the table is about to be tried on, and judges it now and then.
+    fn try_table(&mut self, bytes: usize) {
+        let Some(table) = self.table.as_ref().filter(|_| matches!(self.stage, Stage::Waiting { .. })) else { return };
+        if self.trial.offered_bytes == 0 {
+            self.trial.ever_saved_before = table.ever_saved_bytes();
+        }
+        if self.trial.offered_bytes < TRIAL_BYTES {
+            self.trial.offered_bytes += bytes;
+            return;
+        }
+        let saved = table.ever_saved_bytes().wrapping_sub(self.trial.ever_saved_before).cast_signed().max(0) as usize;
+        let offered = std::mem::take(&mut self.trial.offered_bytes);
+        // A walk saves too, and then a trial says nothing.
+        let Some(share) = Some(saved * 256 / offered).filter(|share| *share < 256) else { return };
+        if share < 256 / 16 {
+            self.retire_table();
+            self.set_back();
+        } else if share < self.trial.best_share * 2 / 3 {
+            self.trial.best_share = 0;
+            self.set_back();
+        } else {
+            self.trial.best_share = self.trial.best_share.max(share);
+            if matches!(self.stage, Stage::Waiting { bytes_left: ..TRIAL_BYTES }) && self.table_has_lasted() {
+                self.setbacks = 0;
+            }
+        }
+    }
+
+    /// Whether the wait that is ending was not cut short by a setback.
+    fn table_has_lasted(&self) -> bool {
+        self.table.as_ref().is_some_and(|table| table.ever_saved_bytes() >= REVIEW_WAIT_BYTES as u64 / 4)
+    }
+
+    /// Ends a sample that is too old. Returns its lesson if there is enough to learn from.
+    pub fn tidy_sample(&mut self, saving: Saving) -> Option<Lesson> {
+        let Stage::Sampling { sample, age, .. } = &mut self.stage else { return None };
+        *age += 1;
+        if *age < SAMPLE_AGE_MAX {
+            return None;
+        }
+        if sample.text_bytes() >= SAMPLE_BYTES / 2 {
+            return self.end_sample(saving);
+        }
+        self.stage = Stage::Learning;
+        self.set_back();
+        None
+    }
+
+    /// Whether all that its table has shrunk is gone, and has been for a while.
+    pub fn has_ended(&mut self) -> bool {
+        let is_unused = self.table.as_ref().is_some_and(|table| Arc::strong_count(table) == 1);
+        self.unused_age = if is_unused { self.unused_age + 1 } else { 0 };
+        self.unused_age >= UNUSED_AGE_MAX
+    }
+}
+
+impl Drop for Kind {
+    fn drop(&mut self) {
+        self.retire_table();
+    }
+}

@@ -1,0 +1,49 @@
+//! The work of learning a table, which needs no shard and no lock.
+
+use simurgh_phrases::{Codebook, Sample};
+use simurgh_values::shrinking::{Saving, Shape, Table};
+use std::sync::Arc;
+
+/// A new codebook is judged by every so many texts of its sample.
+const JUDGED_STEP: usize = 3;
+
+/// A full sample of one kind.
+pub struct Lesson {
+    pub(super) kind: u64,
+    pub(super) serial: u64,
+    pub(super) shape: Shape,
+    pub(super) sample: Sample,
+    /// The kind's present table.
+    pub(super) rival: Option<Arc<Table>>,
+    pub(super) saving: Saving,
+}
+
+/// What a lesson has given.
+pub struct Learned {
+    pub(super) kind: u64,
+    pub(super) serial: u64,
+    /// `None` unless it is clearly better than what the kind has.
+    pub(super) table: Option<Arc<Table>>,
+}
+
+impl Lesson {
+    /// This takes up to a tenth of a second.
+    #[must_use]
+    pub fn learn(self) -> Learned {
+        let codebook = Codebook::learn(&self.sample);
+        let before = self.coded_bytes(self.rival.as_ref().map(|rival| &rival.codebook));
+        let is_better = self.coded_bytes(Some(&codebook)) <= self.saving.bytes_max(before);
+        let table = is_better.then(|| Table::new(codebook, self.shape)).flatten();
+        Learned { kind: self.kind, serial: self.serial, table }
+    }
+
+    fn coded_bytes(&self, codebook: Option<&Codebook>) -> usize {
+        let mut coded = Vec::new();
+        let length_of = |text: &[u8]| {
+            coded.clear();
+            let is_shorter = codebook.is_some_and(|codebook| codebook.encode(text, text.len(), &mut coded));
+            if is_shorter { coded.len() } else { text.len() }
+        };
+        self.sample.texts().step_by(JUDGED_STEP).map(length_of).sum()
+    }
+}

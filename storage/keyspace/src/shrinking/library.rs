@@ -1,0 +1,401 @@
+//! The kinds of a node, which all its shards share. The locks are taken in this order: `learning`, `claiming`, a slot, `desk`.
+
+use super::kind::{Kind, Offer, prefix_of};
+use super::lesson::{Learned, Lesson};
+use simurgh_protocol::config::Shrinking;
+use simurgh_values::primitives::key_hash::KeyHasher;
+use simurgh_values::shrinking::{Saving, Shape, Table};
+use std::collections::VecDeque;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::task::{Poll, Waker};
+
+/// The most kinds. Where there are more, the large ones win.
+const SLOTS: usize = 1024;
+/// A kind has one of so many neighbouring slots.
+const WAYS: usize = 4;
+/// The most samples that are being taken or wait to be learned.
+const SAMPLES_MAX: usize = 8;
+/// Nothing is counted in a smaller database, so it pays nothing.
+pub(super) const DATABASE_BYTES_MIN: usize = 512 << 10;
+/// A kind that is only counted sees one key in so many.
+const COUNTED_SHARE: usize = 16;
+
+/// Names a kind.
+#[derive(Clone, Copy)]
+pub(super) struct KindName {
+    id: u64,
+    database: usize,
+    shape: Shape,
+}
+
+#[derive(Default)]
+struct Slot {
+    /// The id of `kind`, or 0. This and the next two are copies, which can be read without the lock.
+    id: AtomicU64,
+    is_busy: AtomicBool,
+    database: AtomicUsize,
+    kind: Mutex<Option<Box<Kind>>>,
+}
+
+#[derive(Default)]
+struct Desk {
+    lessons: VecDeque<Lesson>,
+    learner: Option<Waker>,
+    /// While there are loaders, they learn in the place of the learner.
+    loaders: usize,
+    /// Also those that only old values still use.
+    tables: Vec<Weak<Table>>,
+}
+
+/// What shrinking has done.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LibraryFigures {
+    pub tables: usize,
+    pub table_bytes: usize,
+    /// By how much the plain forms of all shrunk keys and nodes are longer.
+    pub saved_bytes: usize,
+}
+
+/// The tables of a node, and what is needed to learn them.
+pub struct Library {
+    hasher: KeyHasher,
+    shards: usize,
+    /// From so many bytes on, a shard's part of a database shrinks its keys.
+    part_bytes_min: AtomicUsize,
+    is_eager: AtomicBool,
+    slots: OnceLock<Box<[Slot]>>,
+    /// The number of kinds that there ever were.
+    claiming: Mutex<u64>,
+    samples: AtomicUsize,
+    /// The lessons whose results are not installed yet.
+    lessons: AtomicUsize,
+    /// A loader holds this while it learns, so that the others wait for the table.
+    learning: Mutex<()>,
+    has_tables: AtomicBool,
+    wants_walk: AtomicBool,
+    /// What keys in heavy use take beyond their shrunk forms, and the most that they may.
+    pub(super) warm_bytes: AtomicUsize,
+    pub(super) warm_bytes_max: AtomicUsize,
+    desk: Mutex<Desk>,
+}
+
+impl std::fmt::Debug for Library {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Library(..)")
+    }
+}
+
+/// A panic stops the node, and until then no state here can make a reply wrong.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Library {
+    /// It begins switched off.
+    #[must_use]
+    pub fn new(hasher: KeyHasher, shards: usize) -> Self {
+        Self {
+            hasher,
+            shards,
+            part_bytes_min: usize::MAX.into(),
+            is_eager: false.into(),
+            slots: OnceLock::new(),
+            claiming: Mutex::default(),
+            samples: 0.into(),
+            lessons: 0.into(),
+            learning: Mutex::default(),
+            has_tables: false.into(),
+            wants_walk: false.into(),
+            warm_bytes: 0.into(),
+            warm_bytes_max: 0.into(),
+            desk: Mutex::default(),
+        }
+    }
+
+    /// Switching it off leaves shrunk keys as they are, until they change.
+    pub fn set_mode(&self, mode: Shrinking) {
+        let part_bytes_min = match mode {
+            Shrinking::Off => usize::MAX,
+            Shrinking::On => DATABASE_BYTES_MIN / self.shards,
+            Shrinking::Eager => 0,
+        };
+        if self.part_bytes_min.load(Relaxed) != part_bytes_min {
+            self.is_eager.store(mode == Shrinking::Eager, Relaxed);
+            self.part_bytes_min.store(part_bytes_min, Relaxed);
+            self.forget(|_| true);
+            self.wants_walk.store(mode != Shrinking::Off, Relaxed);
+        }
+    }
+
+    /// Sets the memory that keys in heavy use may take beyond their shrunk forms.
+    pub fn set_warm_bytes_max(&self, bytes: usize) {
+        self.warm_bytes_max.store(bytes, Relaxed);
+    }
+
+    /// What those keys take now.
+    #[must_use]
+    pub fn warm_bytes(&self) -> usize {
+        self.warm_bytes.load(Relaxed)
+    }
+
+    /// Whether a part of a database with so many bytes shrinks its keys.
+    #[inline]
+    pub(super) fn is_on_for(&self, part_bytes: usize) -> bool {
+        let bytes_min = self.part_bytes_min.load(Relaxed);
+        // A database may be small only because it has shrunk.
+        part_bytes >= bytes_min || (self.has_tables() && bytes_min != usize::MAX)
+    }
+
+    #[inline]
+    pub(super) fn saving(&self) -> Saving {
+        if self.is_eager.load(Relaxed) { Saving::Any } else { Saving::Worthwhile }
+    }
+
+    /// False only if nothing is shrunk.
+    #[must_use]
+    #[inline]
+    pub fn has_tables(&self) -> bool {
+        self.has_tables.load(Relaxed)
+    }
+
+    /// Whether it has ever counted a key.
+    #[must_use]
+    pub fn has_begun(&self) -> bool {
+        self.slots.get().is_some()
+    }
+
+    /// Plain keys or nodes may be waiting for a table or a sample.
+    pub fn ask_for_walk(&self) {
+        self.wants_walk.store(true, Relaxed);
+    }
+
+    /// Whether a walk over all keys was asked for since the last call.
+    pub fn take_wish_for_walk(&self) -> bool {
+        self.wants_walk.swap(false, Relaxed)
+    }
+
+    pub(super) fn hasher(&self) -> &KeyHasher {
+        &self.hasher
+    }
+
+    #[inline]
+    pub(super) fn name_of(&self, database: usize, shape: Shape, key: &[u8]) -> KindName {
+        // The names of the types that shrink differ in their first two bytes.
+        let of_type = u16::from_le_bytes(*shape.type_name().as_bytes().first_chunk().expect("a name has two letters"));
+        let place = (database as u64) << 16 | u64::from(of_type);
+        let id = self.hasher.hash(prefix_of(key)) ^ place.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(32);
+        KindName { id: id.max(1), database, shape }
+    }
+
+    #[inline]
+    fn ways_of(slots: &[Slot], id: u64) -> &[Slot] {
+        &slots[id as usize % (SLOTS / WAYS) * WAYS..][..WAYS]
+    }
+
+    #[inline]
+    fn slot_of(&self, id: u64) -> Option<&Slot> {
+        Self::ways_of(self.slots.get()?, id).iter().find(|slot| slot.id.load(Relaxed) == id)
+    }
+
+    /// Whether the key or node with this hash should be offered.
+    #[inline]
+    pub(super) fn wants(&self, name: KindName, identity: u64) -> bool {
+        is_counted(identity)
+            || self.slot_of(name.id).is_some_and(|slot| slot.is_busy.load(Relaxed))
+            || self.is_eager.load(Relaxed)
+    }
+
+    /// Shows a kind something that could be shrunk. Returns the table for that, if there is one.
+    pub(super) fn offer(&self, name: KindName, offer: &Offer<'_>) -> Option<Arc<Table>> {
+        if !self.wants(name, offer.identity) {
+            return None;
+        }
+        let slot = self.slot_of(name.id).or_else(|| self.claim(name))?;
+        let mut held = lock(&slot.kind);
+        let kind = held.as_mut().filter(|kind| kind.id == name.id)?;
+        let saving = self.saving();
+        let weight = if kind.is_busy() { 1 } else { COUNTED_SHARE };
+        if kind.count(offer, weight, saving) && self.takes_sample(saving) {
+            kind.begin_sample();
+            // New keys may be too few to fill it.
+            if kind.table.is_none() {
+                self.ask_for_walk();
+            }
+        }
+        if let Some(lesson) = kind.sample(offer, saving) {
+            self.queue(lesson);
+        }
+        if slot.is_busy.load(Relaxed) != kind.is_busy() {
+            slot.is_busy.store(kind.is_busy(), Relaxed);
+        }
+        kind.table.clone()
+    }
+
+    fn takes_sample(&self, saving: Saving) -> bool {
+        let has_room = |samples| (samples < SAMPLES_MAX || saving == Saving::Any).then_some(samples + 1);
+        self.samples.try_update(Relaxed, Relaxed, has_room).is_ok()
+    }
+
+    /// Gives a new kind a slot: a free one, or that of the kind which is furthest from its first sample.
+    #[cold]
+    fn claim(&self, name: KindName) -> Option<&Slot> {
+        let mut serial = lock(&self.claiming);
+        let slots = self.slots.get_or_init(|| (0..SLOTS).map(|_| Slot::default()).collect());
+        if let Some(slot) = self.slot_of(name.id) {
+            return Some(slot);
+        }
+        let lack_of = |slot| {
+            Some((lock(&(slot as &Slot).kind).as_ref().map_or(Some(usize::MAX), |it| it.lacking_bytes())?, slot))
+        };
+        let (_, slot) = Self::ways_of(slots, name.id).iter().filter_map(lack_of).max_by_key(|(lack, _)| *lack)?;
+        let mut held = lock(&slot.kind);
+        self.free(slot, &mut held);
+        *serial += 1;
+        *held = Some(Box::new(Kind::new(name.id, *serial, name.shape)));
+        slot.database.store(name.database, Relaxed);
+        slot.id.store(name.id, Relaxed);
+        Some(slot)
+    }
+
+    fn free(&self, slot: &Slot, held: &mut Option<Box<Kind>>) {
+        if held.take().is_some_and(|kind| kind.is_sampling()) {
+            self.samples.fetch_sub(1, Relaxed);
+        }
+        slot.id.store(0, Relaxed);
+        slot.is_busy.store(false, Relaxed);
+    }
+
+    fn used_slots(&self) -> impl Iterator<Item = &Slot> {
+        self.slots.get().into_iter().flatten().filter(|slot| slot.id.load(Relaxed) != 0)
+    }
+
+    /// Drops the kinds of the databases that `is_gone`, with their samples. Their tables end with their last values.
+    pub(crate) fn forget(&self, is_gone: impl Fn(usize) -> bool) {
+        for slot in self.used_slots().filter(|slot| is_gone(slot.database.load(Relaxed))) {
+            self.free(slot, &mut lock(&slot.kind));
+        }
+    }
+
+    /// Ends old samples, and tables that nothing uses. It is called about every ten seconds.
+    pub fn tidy(&self) {
+        for slot in self.used_slots() {
+            let mut held = lock(&slot.kind);
+            let Some(kind) = &mut *held else { continue };
+            let was_sampling = kind.is_sampling();
+            match kind.tidy_sample(self.saving()) {
+                Some(lesson) => self.queue(lesson),
+                None if was_sampling && !kind.is_sampling() => _ = self.samples.fetch_sub(1, Relaxed),
+                None => {}
+            }
+            slot.is_busy.store(kind.is_busy(), Relaxed);
+            if kind.has_ended() {
+                self.free(slot, &mut held);
+            }
+        }
+        let mut desk = lock(&self.desk);
+        desk.tables.retain(|table| table.strong_count() > 0);
+        self.has_tables.store(!desk.tables.is_empty(), Relaxed);
+    }
+
+    fn queue(&self, lesson: Lesson) {
+        let mut desk = lock(&self.desk);
+        desk.lessons.push_back(lesson);
+        self.lessons.fetch_add(1, Relaxed);
+        wake_learner(desk);
+    }
+
+    /// The next lesson. If there is none yet, `learner` is woken when one comes.
+    pub fn poll_lesson(&self, learner: &Waker) -> Poll<Lesson> {
+        let mut desk = lock(&self.desk);
+        desk.learner = Some(learner.clone());
+        if desk.loaders > 0 {
+            return Poll::Pending;
+        }
+        desk.lessons.pop_front().map_or(Poll::Pending, Poll::Ready)
+    }
+
+    /// Learns all that is due in the calling thread, which has a [`Loading`].
+    #[inline]
+    pub fn learn_now(&self) {
+        if self.lessons.load(Relaxed) == 0 {
+            return;
+        }
+        let _alone = lock(&self.learning);
+        loop {
+            let Some(lesson) = lock(&self.desk).lessons.pop_front() else { return };
+            self.install(lesson.learn());
+        }
+    }
+
+    /// Gives a kind the result of its lesson, unless the kind has ended meanwhile.
+    pub fn install(&self, learned: Learned) {
+        self.give_table(learned);
+        self.samples.fetch_sub(1, Relaxed);
+        self.lessons.fetch_sub(1, Relaxed);
+    }
+
+    fn give_table(&self, learned: Learned) {
+        let Some(slot) = self.slot_of(learned.kind) else { return };
+        let mut held = lock(&slot.kind);
+        let Some(kind) = held.as_mut().filter(|kind| kind.serial == learned.serial) else { return };
+        if let Some(table) = &learned.table {
+            let mut desk = lock(&self.desk);
+            desk.tables.push(Arc::downgrade(table));
+            self.has_tables.store(true, Relaxed);
+            self.ask_for_walk();
+        }
+        kind.learn(learned);
+        slot.is_busy.store(kind.is_busy(), Relaxed);
+    }
+
+    /// The tables that are alive.
+    #[must_use]
+    pub fn tables(&self) -> Vec<Arc<Table>> {
+        lock(&self.desk).tables.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    #[must_use]
+    pub fn figures(&self) -> LibraryFigures {
+        let tables = self.tables();
+        LibraryFigures {
+            tables: tables.len(),
+            table_bytes: tables.iter().map(|table| table.codebook.bytes()).sum(),
+            saved_bytes: tables.iter().map(|table| table.saved_bytes()).sum::<i64>().max(0) as usize,
+        }
+    }
+}
+
+fn wake_learner(mut desk: MutexGuard<'_, Desk>) {
+    let learner = desk.learner.take();
+    drop(desk);
+    if let Some(learner) = learner {
+        learner.wake();
+    }
+}
+
+/// A loader's promise to call [`Library::learn_now`] often. It would outrun the learner, and need the memory of the plain data.
+pub struct Loading(Arc<Library>);
+
+impl Loading {
+    #[must_use]
+    pub fn begin(library: &Arc<Library>) -> Self {
+        lock(&library.desk).loaders += 1;
+        Self(library.clone())
+    }
+}
+
+impl Drop for Loading {
+    fn drop(&mut self) {
+        let mut desk = lock(&self.0.desk);
+        desk.loaders -= 1;
+        wake_learner(desk);
+    }
+}
+
+/// Whether this is one of the keys that stand for the others. The bits decide no key's place.
+#[inline]
+fn is_counted(identity: u64) -> bool {
+    ((identity >> 24) as usize).is_multiple_of(COUNTED_SHARE)
+}

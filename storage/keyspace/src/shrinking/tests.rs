@@ -1,0 +1,180 @@
+//! What is learned and when, which keys shrink, and when a table ends.
+
+use super::{Library, ShrinkCursor, ShrinkWork};
+use crate::shard::{Layout, Shard};
+use simurgh_protocol::config::Shrinking;
+use simurgh_values::entry::Encoding;
+use simurgh_values::primitives::key_hash::KeyHasher;
+use simurgh_values::primitives::random::Random;
+use simurgh_values::string::StringValue;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// So many keys of about 200 bytes fill a sample, after the database has become large enough.
+const ENOUGH: usize = 7000;
+
+struct Keyspace {
+    layout: Layout,
+    shard: Shard,
+    lessons: usize,
+}
+
+fn order(number: usize) -> Vec<u8> {
+    let note = "Please leave the parcel with a neighbour if nobody is at home, and do not ring after eight.";
+    format!(r#"{{"order":{number},"customer":{},"state":"waiting for payment","note":"{note}"}}"#, number * 7919).into()
+}
+
+fn page(number: usize) -> Vec<u8> {
+    format!("<TR CLASS='ROW_{number}'>{}</TR>", "<TD ALIGN=RIGHT WIDTH=100%>&NBSP;</TD>".repeat(5)).into()
+}
+
+fn noise(number: usize) -> Vec<u8> {
+    let mut random = Random::new(number as u64);
+    (0..25).flat_map(|_| random.next_u64().to_le_bytes()).collect()
+}
+
+impl Keyspace {
+    fn new() -> Self {
+        let layout = Layout::new(1, 2, KeyHasher::new(7));
+        layout.library.set_mode(Shrinking::On);
+        Self { shard: Shard::new(0, &layout), layout, lessons: 0 }
+    }
+
+    fn library(&self) -> &Arc<Library> {
+        &self.layout.library
+    }
+
+    fn fill(&mut self, database: usize, prefix: &str, numbers: Range<usize>, value_of: fn(usize) -> Vec<u8>) {
+        for number in numbers {
+            let name = format!("{prefix}:{number}");
+            let key = self.layout.hasher.key(name.as_bytes());
+            self.shard.database_mut(database).insert(
+                &key,
+                StringValue::Bytes(&value_of(number)),
+                Encoding::Raw,
+                None,
+                0,
+            );
+            if let std::task::Poll::Ready(lesson) = self.library().poll_lesson(std::task::Waker::noop()) {
+                self.library().install(lesson.learn());
+                self.lessons += 1;
+            }
+        }
+    }
+
+    fn walk(&mut self, cools: bool, visits_all: bool) {
+        let mut cursor = ShrinkCursor::new(ShrinkWork { cools, visits_all });
+        while self.shard.shrink(&mut cursor) {}
+        self.shard.audit().unwrap();
+    }
+
+    fn plain_keys(&self, database: usize, prefix: &str) -> usize {
+        let mut count = 0;
+        self.shard.database(database).for_each(|entry| {
+            count += usize::from(entry.plain().is_some_and(|entry| entry.key().starts_with(prefix.as_bytes())));
+        });
+        count
+    }
+
+    /// Reads a key of database 0 as a command does, and notes `access`.
+    fn read(&mut self, name: &str, access: u32) -> Vec<u8> {
+        let key = self.layout.hasher.key(name.as_bytes());
+        let mut found = self.shard.database_mut(0).found(&key).unwrap();
+        found.set_access(access);
+        found.into_read(&key, &mut None).string().unwrap().to_vec()
+    }
+}
+
+#[test]
+fn new_keys_shrink_at_once_and_a_walk_converts_the_earlier_ones() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "order", 0..ENOUGH, order);
+    let early = keyspace.plain_keys(0, "order");
+    keyspace.fill(0, "order", ENOUGH..ENOUGH + 1000, order);
+    assert_eq!((keyspace.lessons, keyspace.plain_keys(0, "order")), (1, early));
+    assert!(keyspace.library().take_wish_for_walk());
+    keyspace.walk(false, true);
+    assert_eq!(keyspace.plain_keys(0, "order"), 0);
+    assert!(!keyspace.library().take_wish_for_walk(), "it rests");
+    assert!(keyspace.library().figures().saved_bytes > (ENOUGH + 1000) * 150);
+    assert_eq!(keyspace.read("order:5", 0), order(5));
+}
+
+#[test]
+fn a_table_serves_no_other_prefix_or_database() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "order", 0..ENOUGH, order);
+    keyspace.fill(0, "guest", 0..100, order);
+    keyspace.fill(1, "filler", 0..3000, noise);
+    keyspace.fill(1, "order", 0..100, order);
+    keyspace.walk(false, true);
+    assert_eq!(
+        [(0, "order"), (0, "guest"), (1, "order")].map(|(it, prefix)| keyspace.plain_keys(it, prefix)),
+        [0, 100, 100]
+    );
+    keyspace.shard.swap_databases(0, 1);
+    keyspace.fill(0, "order", 100..200, order);
+    assert_eq!(keyspace.plain_keys(0, "order"), 200);
+}
+
+#[test]
+fn a_table_ends_with_its_data() {
+    for flushes in [true, false] {
+        let mut keyspace = Keyspace::new();
+        keyspace.fill(0, "order", 0..ENOUGH, order);
+        assert_eq!(keyspace.library().figures().tables, 1);
+        if flushes {
+            keyspace.shard.flush_database(0);
+        } else {
+            for name in (0..ENOUGH).map(|number| format!("order:{number}")) {
+                keyspace.shard.database_mut(0).found(&keyspace.layout.hasher.key(name.as_bytes())).unwrap().remove();
+            }
+            keyspace.library().tidy();
+            keyspace.library().tidy();
+        }
+        assert_eq!(keyspace.library().figures(), super::LibraryFigures::default());
+    }
+}
+
+#[test]
+fn noise_is_sampled_ever_more_seldom() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "blob", 0..50_000, noise);
+    assert_eq!((keyspace.lessons, keyspace.library().figures().tables), (2, 0));
+}
+
+#[test]
+fn data_that_changes_its_nature_is_learned_anew() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "item", 0..ENOUGH, order);
+    keyspace.fill(0, "item", ENOUGH..4 * ENOUGH, page);
+    let before = keyspace.shard.bytes();
+    keyspace.fill(0, "item", 4 * ENOUGH..5 * ENOUGH, page);
+    let each = (keyspace.shard.bytes() - before) / ENOUGH;
+    assert!(each < 60, "{each} bytes for a key");
+    keyspace.walk(false, true);
+    assert_eq!([keyspace.read("item:6999", 0), keyspace.read("item:7000", 0)], [order(6999), page(7000)]);
+}
+
+#[test]
+fn a_key_is_plain_while_it_is_in_heavy_use_and_there_is_room() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "order", 0..ENOUGH, order);
+    keyspace.walk(false, true);
+    let plain_after_reads = |keyspace: &mut Keyspace, keys: usize| {
+        for number in 0..3000 {
+            keyspace.read(&format!("order:{}", number % keys), 1);
+        }
+        keyspace.plain_keys(0, "order")
+    };
+    assert_eq!(plain_after_reads(&mut keyspace, 10), 0, "there is no room");
+    keyspace.library().set_warm_bytes_max(5000);
+    assert_eq!(plain_after_reads(&mut keyspace, 10), 10);
+    keyspace.read("order:3", 2);
+    keyspace.walk(true, true);
+    assert_eq!(keyspace.plain_keys(0, "order"), 1);
+    assert!((20..30).contains(&plain_after_reads(&mut keyspace, 3000)));
+    keyspace.walk(true, false);
+    keyspace.walk(true, false);
+    assert_eq!((keyspace.plain_keys(0, "order"), keyspace.library().warm_bytes()), (0, 0));
+}

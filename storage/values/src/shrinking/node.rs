@@ -1,0 +1,104 @@
+//! The inner nodes of lists and streams, which shrink one by one. The nodes at the ends stay plain, because most commands use them.
+
+use super::TEXT_BYTES_MAX;
+use super::table::{Saving, Table, with_scratch};
+use crate::collection::Collection;
+use simurgh_extension::size_class;
+use std::sync::Arc;
+
+/// The bytes of a node, coded.
+#[derive(Debug)]
+pub struct ShrunkNode {
+    table: Arc<Table>,
+    coded: Box<[u8]>,
+    length: u16,
+}
+
+/// Gives the shrunk form of a node's bytes, or `None` if they should stay plain.
+pub type NodeShrinker<'a> = dyn FnMut(&[u8]) -> Option<ShrunkNode> + 'a;
+
+/// Where a walk over the nodes of a collection goes on. It begins at 0.
+pub type NodeCursor = u128;
+
+impl ShrunkNode {
+    /// Returns `None` if that would not save enough.
+    #[must_use]
+    pub fn new(bytes: &[u8], table: Arc<Table>, saving: Saving) -> Option<Self> {
+        const _: () = assert!(TEXT_BYTES_MAX == u16::MAX as usize);
+        let length = u16::try_from(bytes.len()).ok()?;
+        let bytes_max = saving.bytes_max(bytes.len()).checked_sub(size_class(size_of::<Self>()))?;
+        let coded = with_scratch(|coded| table.encode(bytes, bytes_max, coded).then(|| coded.as_slice().into()))?;
+        Some(Self { table, coded, length }.counted())
+    }
+
+    fn counted(self) -> Self {
+        self.table.note_made(self.saved_bytes());
+        self
+    }
+
+    fn saved_bytes(&self) -> isize {
+        self.length as isize - self.coded.len() as isize
+    }
+
+    pub(crate) fn coded(&self) -> &[u8] {
+        &self.coded
+    }
+
+    /// Calls `build` for the node's bytes.
+    pub(crate) fn expand<R>(&self, build: impl FnOnce(&[u8]) -> R) -> R {
+        self.table.with_decoded(&self.coded, self.length.into(), build)
+    }
+}
+
+impl Clone for ShrunkNode {
+    fn clone(&self) -> Self {
+        Self { table: self.table.clone(), coded: self.coded.clone(), length: self.length }.counted()
+    }
+}
+
+impl Drop for ShrunkNode {
+    fn drop(&mut self) {
+        self.table.note_ended(self.saved_bytes());
+    }
+}
+
+impl Collection {
+    /// Whether it may have inner nodes.
+    #[must_use]
+    pub fn has_nodes(&self) -> bool {
+        match self {
+            Self::List(list) => list.is_large(),
+            Self::Stream(stream) => stream.entries.node_count() > 1,
+            Self::Hash(_) | Self::Set(_) | Self::SortedSet(_) | Self::Extension(_) => false,
+        }
+    }
+
+    /// Whether new nodes have made others inner ones since [`Collection::shrink_closed_nodes`].
+    #[must_use]
+    #[inline]
+    pub fn has_closed_nodes(&self) -> bool {
+        match self {
+            Self::List(list) => list.has_closed_nodes(),
+            Self::Stream(stream) => stream.entries.has_closed_nodes(),
+            Self::Hash(_) | Self::Set(_) | Self::SortedSet(_) | Self::Extension(_) => false,
+        }
+    }
+
+    /// Offers those nodes to `shrink`.
+    pub fn shrink_closed_nodes(&mut self, shrink: &mut NodeShrinker<'_>) {
+        match self {
+            Self::List(list) => list.shrink_closed_nodes(shrink),
+            Self::Stream(stream) => stream.entries.shrink_closed_nodes(shrink),
+            Self::Hash(_) | Self::Set(_) | Self::SortedSet(_) | Self::Extension(_) => {}
+        }
+    }
+
+    /// Offers the inner node at `cursor` to `shrink`, if it is plain. Returns where to go on, unless that was the last.
+    pub fn shrink_node(&mut self, cursor: NodeCursor, shrink: &mut NodeShrinker<'_>) -> Option<NodeCursor> {
+        match self {
+            Self::List(list) => list.shrink_node(cursor as usize, shrink).map(|next| next as NodeCursor),
+            Self::Stream(stream) => stream.entries.shrink_node(cursor, shrink),
+            Self::Hash(_) | Self::Set(_) | Self::SortedSet(_) | Self::Extension(_) => None,
+        }
+    }
+}
