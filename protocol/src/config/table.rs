@@ -472,7 +472,7 @@ rows! {
     StringCompression => choice("string-compression", "yes", &["yes", "no", "lz4", "deflate", "eager"]).effect(ConfigEffect::SetShrinking);
     /// The most fields that a compact hash has.
     HashMaxListpackEntries => integer("hash-max-listpack-entries", "512", SIZE).aliases(&["hash-max-ziplist-entries"]);
-    /// The longest value that a compact hash holds.
+    /// A hash with a longer field or value has the encoding `hashtable`. Up to 8 KiB it still stays packed in memory.
     HashMaxListpackValue => memory("hash-max-listpack-value", "64", SIZE).aliases(&["hash-max-ziplist-value"]);
     /// How large a node of a list is.
     ListMaxListpackSize => integer("list-max-listpack-size", "-2", Bounds::new(i32::MIN as i64, INT_MAX)).aliases(&["list-max-ziplist-size"]);
@@ -483,11 +483,11 @@ rows! {
     SetMaxIntsetEntries => integer("set-max-intset-entries", "512", SIZE);
     /// The most members that a compact set has.
     SetMaxListpackEntries => integer("set-max-listpack-entries", "128", SIZE);
-    /// The longest member that a compact set holds.
+    /// A set with a longer member has the encoding `hashtable`. Up to 8 KiB it still stays packed in memory.
     SetMaxListpackValue => integer("set-max-listpack-value", "64", SIZE);
     /// The most members that a compact sorted set has.
     ZsetMaxListpackEntries => integer("zset-max-listpack-entries", "128", SIZE).aliases(&["zset-max-ziplist-entries"]);
-    /// The longest member that a compact sorted set holds.
+    /// A sorted set with a longer member has the encoding `skiplist`. Up to 8 KiB it still stays packed in memory.
     ZsetMaxListpackValue => memory("zset-max-listpack-value", "64", SIZE).aliases(&["zset-max-ziplist-value"]);
     /// The size up to which a HyperLogLog stays sparse.
     HllSparseMaxBytes => memory("hll-sparse-max-bytes", "3000", SIZE);
