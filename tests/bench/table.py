@@ -135,10 +135,17 @@ LOADS = {
     "memory": Load("memory.by_kind", "resident bytes for a key, by the kind of its value", ALL, 1, {"keys": MILLION}),
     "compression": Load(
         "memory.compression",
-        "what string-compression saves and costs for JSON texts of 1 KB",
-        ["ours", "ours:string-compression=lz4", "ours:string-compression=deflate", *PEERS],
-        3,
+        "resident bytes for a JSON text of 1 KB: filled, rewritten, on a replica and after a restart",
+        ["ours", *PEERS],
+        1,
         {"keys": 100_000},
+    ),
+    "compressible": Load(
+        "caches.compressible",
+        "a full cache's misses on JSON texts, at equal resident memory",
+        ["ours", *PEERS],
+        1,
+        {"megabytes": 64, "requests": 500_000},
     ),
     "eviction": Load(
         "caches.eviction",

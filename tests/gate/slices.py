@@ -26,6 +26,7 @@ ON_URING = "SIMURGH_IO_BACKEND=uring"
 ON_FJALL = "SIMURGH_STORAGE_ENGINE=fjall"
 # Every key leaves memory after every command. That takes several syncs, so the files lie in memory.
 COLD = f"TMPDIR=/dev/shm SIMURGH_ENGINE_DROP_KEYS=yes {ON_FJALL}"
+SHRUNK = "SIMURGH_STRING_COMPRESSION=eager"
 CASES = "target/debug/cases check ours tests/cases/*.case"
 # A Tcl test writes 14 MB for a paused replica, and expects 2 MB to stay in the primary. A receive buffer of 32 MiB
 # can take it all. This allows 6 MiB in the stage's own namespace, unless a container forbids the change.
@@ -157,6 +158,9 @@ def comparisons(plan: Plan) -> Iterator[Stage]:
     compare = f"target/debug/differential --seed {plan.seed} --commands {plan.amount(30_000, 5_000_000)} --dialect"
     for dialect in "valkey-9.1", "redis-8.8", "redis-8.2-on-8.8", "redis-bloom-2.8", "redis-stack", "search":
         yield with_harness(f"differential-{dialect}", f"{compare} {dialect}", about=f"{COMMANDS} storage/types/")
+    shrunk = partial(with_harness, about="/shrinking /shrunk.rs storage/phrases/")
+    yield shrunk("shrunk-differential", f"{SHRUNK} {compare} redis-8.8")
+    yield shrunk("shrunk-tcl", f"{SHRUNK} tests/tcl/run --short --suite redis-8.2")
     uses = f"tests/uses/run --regressions --seed {plan.seed} --seeds {plan.amount(12, 2000)} --jobs 6"
     yield serving("uses", uses, width=2, about="tests/uses/ actors/node/ actors/store/ actors/scripting/")
     newest = partial(serving, needs=("build", "build-tests", "redis-8.10"))

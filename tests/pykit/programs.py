@@ -11,7 +11,7 @@ REDIS = "redis-8.8.0"
 VALKEY = "valkey-9.1.2"
 # Our server takes SIMURGH_ variables for directives, and refuses or warns of those of the tests.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SIMURGH_")}
-_DIRECTIVES = ["SIMURGH_IO_BACKEND", "SIMURGH_STORAGE_ENGINE", "SIMURGH_ENGINE_DROP_KEYS"]
+_DIRECTIVES = ["SIMURGH_IO_BACKEND", "SIMURGH_STORAGE_ENGINE", "SIMURGH_ENGINE_DROP_KEYS", "SIMURGH_STRING_COMPRESSION"]
 ENVIRONMENT |= {name: value for name, value in os.environ.items() if name in _DIRECTIVES}
 
 

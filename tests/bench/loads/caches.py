@@ -13,8 +13,9 @@ from pathlib import Path
 
 from pykit import select
 
-from .figures import CPU, Figures, Unit
-from .subject import Request, Subject
+from .figures import CPU, MEGABYTES, Figures, Unit
+from .memory import Orders
+from .subject import Request, Subject, with_plain_values
 
 POLICIES = [f"{keys}-{order}" for keys in ("allkeys", "volatile") for order in ("lru", "lfu", "random")]
 POLICIES.append("volatile-ttl")
@@ -50,6 +51,7 @@ def _hit_rate(server: Subject, policy: str, seconds: float) -> float:
 
 
 def eviction(name: str, options: Namespace) -> Figures:
+    name = with_plain_values(name)
     for policy in select(options.policies.split(","), POLICIES, "policy"):
         with Subject(name, "--maxmemory", "16mb", "--maxmemory-policy", policy, processors="0") as server:
             writes = map(_set, itertools.count(KEYS), itertools.repeat(policy))
@@ -59,6 +61,35 @@ def eviction(name: str, options: Namespace) -> Figures:
             yield CPU, f"SET under `{policy}`", statistics.median(costs)
             yield HITS, f"`{policy}`", 100 * _hit_rate(server, policy, options.seconds)
             yield KEPT, f"`{policy}`", server.command("DBSIZE") / 1000
+
+
+def compressible(name: str, options: Namespace) -> Figures:
+    """The limit is corrected once for what the server keeps beside it, so that all have about the same resident memory."""
+    weights = list(itertools.accumulate(rank**-ZIPF_EXPONENT for rank in range(1, KEYS + 1)))
+    dice = random.Random(1)
+    orders = Orders()
+    wanted = options.megabytes << 20
+    with Subject(name, "--save", "", "--maxmemory", wanted * 3 // 4, "--maxmemory-policy", "allkeys-lru") as server:
+
+        def resident() -> int:
+            return server.process_figure("status", "RssAnon") * 1024
+
+        def miss_rate() -> float:
+            missed = 0
+            for _ in range(options.requests // BATCH):
+                keys = [f"order:{key}" for key in dice.choices(range(KEYS), cum_weights=weights, k=BATCH)]
+                values = server.command("MGET", *keys)
+                missing = [("SET", key, orders.next()) for key, value in zip(keys, values, strict=True) if not value]
+                missed += len(server.send(missing, BATCH))
+            return 100 * missed / int(options.requests)
+
+        while server.field("stats", "evicted_keys") == "0":
+            miss_rate()
+        server.command("CONFIG", "SET", "maxmemory", wanted * 3 // 4 * wanted // resident())
+        miss_rate()
+        yield MISSES, "orders of 1 KB", miss_rate()
+        yield MEGABYTES, "resident", resident() / 1e6
+        yield KEPT, "kept", server.command("DBSIZE") / 1000
 
 
 def _read_trace(path: Path, count: int) -> list[int]:
@@ -72,6 +103,7 @@ def misses(name: str, options: Namespace) -> Figures:
         """A trace has no sizes, so each key gets a fixed one between 200 bytes and 40 KB."""
         return MEAN_BYTES if options.equal else int(200 * 200 ** (zlib.crc32(b"%d" % key) / 2**32))
 
+    name = with_plain_values(name)
     for path in map(Path, filter(None, options.traces.split(","))):
         keys = _read_trace(path, options.requests)
         missed: list[int] = []

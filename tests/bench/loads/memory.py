@@ -2,17 +2,19 @@
 
 import json
 import random
+import tempfile
 import time
 import uuid
 from argparse import Namespace
 from collections.abc import Callable
 
-from pykit import encode
+from pykit import encode, wait_for
 
 from .figures import BYTES, CPU, MEGABYTES, Figures
-from .subject import Request, Subject, pour
+from .subject import Request, Subject, pour, with_plain_values
 
-DOCUMENTS = 2000
+TEMPLATES = 20_000
+SETTLE_SECONDS = 12
 DOCUMENT_BYTES_MIN = 960
 WORDS = ["blue", "green", "large", "small", "cotton", "steel", "wooden", "garden", "kitchen", "travel", "lamp", "chair"]
 WORDS += ["shirt", "bottle", "cable", "notebook", "blanket", "knife", "basket", "charger", "set", "pack", "pro", "mini"]
@@ -42,6 +44,7 @@ def _resident_after(server: Subject, count: int, request: Callable[[int], Reques
 
 
 def by_kind(name: str, options: Namespace) -> Figures:
+    name = with_plain_values(name)
     for title, (share, request) in KINDS.items():
         count = int(share * options.keys)
         with Subject(name, processors="0,1") as server:
@@ -71,15 +74,56 @@ def order(number: int) -> str:
     return json.dumps(document)
 
 
+def order_template(number: int) -> bytes:
+    """An order whose id and customer are left open. Making each of millions anew would take longer than the load."""
+    document = json.loads(order(number))
+    document["id"] = "%032x"
+    document["customer"] = {"id": "%d", "email": "%d@example.org"}
+    return json.dumps(document).encode()
+
+
+class Orders:
+    """JSON texts of about 1 KB. No two are equal, and a sample holds too few of one template to learn it."""
+
+    def __init__(self) -> None:
+        self._templates = [order_template(number) for number in range(TEMPLATES)]
+        self._chance = random.Random(0)
+
+    def next(self) -> bytes:
+        customer = self._chance.randrange(10**6)
+        return self._chance.choice(self._templates) % (self._chance.getrandbits(128), customer, customer)
+
+    def write(self, server: Subject, count: int) -> None:
+        pour(server.port, (encode("SET", key(number), self.next()) for number in range(count)))
+
+
+def _settled_bytes(server: Subject) -> int:
+    time.sleep(SETTLE_SECONDS)
+    return server.process_figure("status", "RssAnon") * 1024
+
+
+def _await_keys(server: Subject, count: int) -> None:
+    wait_for("all keys are loaded", lambda: server.command("DBSIZE") == count, 600)
+
+
 def compression(name: str, options: Namespace) -> Figures:
-    documents = [order(number) for number in range(DOCUMENTS)]
-    numbers = range(options.keys)
-    sets = [("SET", key(number), documents[number % DOCUMENTS]) for number in numbers]
-    gets = [("GET", key(number)) for number in random.Random(0).sample(numbers, len(numbers))]
-    with Subject(name, processors="0") as server:
-        server.command("PING")
-        empty = server.resident_bytes()
-        server.send(sets, 100)
-        yield BYTES, "a key", (server.resident_bytes() - empty) / options.keys
-        yield CPU, "SET", server.cost_of(sets, 100)[0]
-        yield CPU, "GET", server.cost_of(gets, 100)[0]
+    orders = Orders()
+    count = options.keys
+    with tempfile.TemporaryDirectory() as folder:
+        with Subject(name, "--save", "", folder=folder) as server:
+            empty = server.process_figure("status", "RssAnon") * 1024
+            orders.write(server, count)
+            yield BYTES, "filled", (_settled_bytes(server) - empty) / count
+            orders.write(server, count)
+            yield BYTES, "every key rewritten", (_settled_bytes(server) - empty) / count
+            gets = [("GET", key(number)) for number in random.Random(0).sample(range(count), min(count, 50_000))]
+            yield CPU, "GET of a cold key", server.cost_of(gets, 16)[0]
+            limit = ["--save", "", "--maxmemory", server.used_memory()]
+            with Subject(name, *limit, "--replicaof", "127.0.0.1", server.port) as replica:
+                _await_keys(replica, count)
+                yield BYTES, "a new replica", (_settled_bytes(replica) - empty) / count
+            server.command("SAVE")
+        # The node is full under this limit, and evicts nothing.
+        with Subject(name, *limit, folder=folder) as server:
+            _await_keys(server, count)
+            yield BYTES, "restarted", (_settled_bytes(server) - empty) / count

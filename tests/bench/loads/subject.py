@@ -84,6 +84,11 @@ class Subject(Server):
         return (self.cpu_ns() - before) / len(requests) / 1000, replies
 
 
+def with_plain_values(name: str) -> str:
+    """Values of one repeated byte would shrink to nothing, and hide what is measured."""
+    return f"{name}:string-compression=no" if name.startswith("ours") else name
+
+
 def pour(port: int, requests: Iterable[bytes], batch: int = 1000) -> None:
     """Sends encoded requests and drops their replies unparsed, which leaves the processors to the server."""
     requests = iter(requests)
