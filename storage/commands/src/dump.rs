@@ -35,8 +35,10 @@ pub fn dump(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         reply.null();
         return Ok(());
     };
-    // A payload is rarely larger than the value in memory, so it is not moved while it grows.
-    let bytes = entry.memory();
+    // With room for the whole payload, it is not moved while it grows. Members in leaves and shrunk nodes take about twice their memory.
+    let is_dense =
+        entry.collection().is_some_and(|value| !matches!(*value, Collection::Hash(_) | Collection::Extension(_)));
+    let bytes = entry.memory() * if is_dense { 2 } else { 1 };
     reply.expect_string(bytes);
     let mut payload = Vec::with_capacity(bytes);
     let copy = crate::series::copy_without_links(entry);

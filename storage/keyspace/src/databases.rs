@@ -332,7 +332,7 @@ mod tests {
     #[test]
     fn a_wrong_sum_or_index_is_found() {
         let found = |damage: fn(&mut Databases)| {
-            let mut databases = Databases::new(4, 0..16, None);
+            let mut databases = Databases::new(4, 0..16, None, None);
             damage(&mut databases);
             databases.wrong_figure()
         };

@@ -97,6 +97,13 @@ impl KeySizes {
         }
     }
 
+    /// About how many members the sets and sorted sets have that are too large to be packed.
+    pub fn members_of_large_sets(&self) -> u64 {
+        const FIRST_LARGE_BIN: usize = 8;
+        let bins = self.0[2..=3].iter().flat_map(|bins| bins.iter().enumerate().skip(FIRST_LARGE_BIN));
+        bins.map(|(bin, count)| count.saturating_mul(3 << (bin - 2))).fold(0, u64::saturating_add)
+    }
+
     /// The number of values in all bins.
     pub fn total(&self) -> u64 {
         self.0.as_flattened().iter().sum()

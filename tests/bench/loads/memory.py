@@ -103,7 +103,7 @@ def _settled_bytes(server: Subject) -> int:
 
 
 def _await_keys(server: Subject, count: int) -> None:
-    wait_for("all keys are loaded", lambda: server.command("DBSIZE") == count, 600)
+    wait_for(lambda: server.command("DBSIZE") == count, "all keys are loaded", seconds=600)
 
 
 def compression(name: str, options: Namespace) -> Figures:

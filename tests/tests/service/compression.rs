@@ -216,6 +216,14 @@ fn a_full_node_restarts_with_all_its_keys_and_within_its_limit() {
 }
 
 #[test]
+fn a_negative_zero_beside_a_long_member_survives_a_reload() {
+    let (_server, mut client) = start_with("yes");
+    ask_ok(&mut client, &["ZADD", "ranks", "-1", &"long".repeat(20), "-0", "short"]);
+    ask_ok(&mut client, "DEBUG RELOAD");
+    assert_eq!(ask(&mut client, "ZSCORE ranks short"), "-0");
+}
+
+#[test]
 fn the_values_of_0_5_leave_it_on_and_no_leaves_new_keys_plain() {
     for mode in ["lz4", "deflate"] {
         let (_server, mut client) = start_with(mode);

@@ -20,7 +20,7 @@ use simurgh_search::Catalog;
 use simurgh_storage::cold::{EncodedChange, LeftoverSweep, LoadError, Space, UnreadKey, ValuePin};
 use simurgh_storage::feed::Keeper;
 use simurgh_storage::snapshot::{SnapshotCursor, SnapshotPiece, SnapshotPlan, StepBudget};
-use simurgh_storage::{Discarded, Shard, Shards, Touched};
+use simurgh_storage::{Discarded, KeySizes, Shard, Shards, Touched};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -48,6 +48,8 @@ pub enum ShardMessage<'m, 'a> {
     CountPrefixes(Arc<PrefixCount>),
     /// Tell the gauge the shard's size.
     PublishSize,
+    /// Add the sizes of its values to a histogram.
+    CountSizes(&'m mut KeySizes),
     /// Add the shard's figures to a census.
     Count(&'m mut Census, CensusDetail),
     /// Renew the figures that a census falls back on.
@@ -158,6 +160,11 @@ impl ShardMessage<'_, '_> {
             Self::Shrink(walk) => has_more = walk.step(cx, shard),
             Self::CountPrefixes(count) => has_more = count.step(&cx.configuration.current(), shard),
             Self::PublishSize => cx.memory.publish(shard),
+            Self::CountSizes(sizes) => {
+                for (_, database) in shard.used_databases() {
+                    database.sizes().add_to(sizes);
+                }
+            }
             Self::Count(census, detail) => census.count(shard, &cx.last_visits, *detail),
             Self::RenewFigures => cx.last_visits.renew(shard),
             Self::Visit(cursor, budget, piece) => {

@@ -239,8 +239,17 @@ impl Kind {
     /// Whether all that its table has shrunk is gone, and has been for a while.
     pub fn has_ended(&mut self) -> bool {
         let is_unused = self.table.as_ref().is_some_and(|table| Arc::strong_count(table) == 1);
-        self.unused_age = if is_unused { self.unused_age + 1 } else { 0 };
-        self.unused_age >= UNUSED_AGE_MAX
+        self.unused_age = if is_unused { self.unused_age.saturating_add(1) } else { 0 };
+        if self.unused_age < UNUSED_AGE_MAX {
+            return false;
+        }
+        let has_served = self.table.as_ref().is_some_and(|table| table.ever_saved_bytes() != 0);
+        // The keys may still be there. A new kind would learn the same table from them, again and again.
+        if !has_served && matches!(self.stage, Stage::Waiting { .. }) {
+            self.retire_table();
+            self.set_back();
+        }
+        has_served
     }
 }
 

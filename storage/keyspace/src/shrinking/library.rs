@@ -234,7 +234,9 @@ impl Library {
     }
 
     fn takes_sample(&self, saving: Saving) -> bool {
-        let has_room = |samples| (samples < SAMPLES_MAX || saving == Saving::Any).then_some(samples + 1);
+        // During a load nothing ends the samples of small kinds, and they must not keep a large kind from learning.
+        let is_unlimited = saving == Saving::Any || lock(&self.desk).loaders > 0;
+        let has_room = |samples| (samples < SAMPLES_MAX || is_unlimited).then_some(samples + 1);
         self.samples.try_update(Relaxed, Relaxed, has_room).is_ok()
     }
 
@@ -289,8 +291,9 @@ impl Library {
                 None if was_sampling && !kind.is_sampling() => _ = self.samples.fetch_sub(1, Relaxed),
                 None => {}
             }
+            let has_ended = kind.has_ended();
             slot.is_busy.store(kind.is_busy(), Relaxed);
-            if kind.has_ended() {
+            if has_ended {
                 self.free(slot, &mut held);
             }
         }

@@ -14,7 +14,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Entry, EntryRef, StoredRef};
 use simurgh_values::primitives::key_hash::Key;
-use simurgh_values::shrinking::{NodeCursor, NodeShrinker, Saving, ShrunkNode, TEXT_BYTES_MAX};
+use simurgh_values::shrinking::{NodeCursor, NodeShrinker, Saving, ShrunkNode, TEXT_BYTES_MAX, Table};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
@@ -23,7 +23,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// One use in so many makes a shrunk key warm. Reads of cold keys then cost a tenth more.
 const WARMING_USES: u32 = 32;
 /// What it takes to remember a warm key.
-const WARM_KEY_BYTES: usize = 32;
+const WARM_KEY_BYTES: usize = 40;
 /// A whole list or stream that has come at once gets so many nodes shrunk in the same hold, and the rest in a walk.
 const NODES_AT_ONCE: usize = 16;
 
@@ -32,6 +32,8 @@ struct WarmKey {
     /// Its access field when it was last looked at.
     access: u32,
     bytes: u32,
+    /// The table that it had. Its kind may have none by the time that it cools, or one for other data.
+    table: Option<Arc<Table>>,
 }
 
 /// A part's state of shrinking.
@@ -74,10 +76,10 @@ impl Shrinker {
         self.uses.store(self.uses.load(Relaxed).wrapping_add(1), Relaxed);
     }
 
-    fn forget_warm(&mut self, hash: u64) {
-        if let Some((key, library)) = self.warm.remove(&hash).zip(self.library()) {
-            library.warm_bytes.fetch_sub(key.bytes as usize, Relaxed);
-        }
+    fn forget_warm(&mut self, hash: u64) -> Option<WarmKey> {
+        let key = self.warm.remove(&hash)?;
+        self.library()?.warm_bytes.fetch_sub(key.bytes as usize, Relaxed);
+        Some(key)
     }
 
     /// Calls `with` for a function that shrinks the nodes of this key's collection.
@@ -115,8 +117,8 @@ impl Shrinker {
 
 impl Drop for Shrinker {
     fn drop(&mut self) {
-        while let Some(hash) = self.warm.keys().next() {
-            self.forget_warm(*hash);
+        if let Some(library) = self.library() {
+            library.warm_bytes.fetch_sub(self.warm.values().map(|key| key.bytes as usize).sum(), Relaxed);
         }
     }
 }
@@ -251,9 +253,25 @@ impl Database {
         // Any warm key gives way. If it is in heavier use, it is soon back.
         let warm = &self.shrinker.warm;
         let Some((&other, _)) = warm.range(hash..).next().or(warm.first_key_value()) else { return false };
-        self.shrinker.forget_warm(other);
-        self.shrink_by_hash(other, false);
+        self.end_warmth(other);
         true
+    }
+
+    /// Shrinks a warm key, with its former table if that of its kind does not serve.
+    fn end_warmth(&mut self, hash: u64) {
+        let former = self.shrinker.forget_warm(hash).and_then(|key| key.table);
+        self.shrink_by_hash(hash, false);
+        let Some(table) = former.filter(|_| self.shrinks()) else { return };
+        let Some(mut found) = self.found_by_hash(hash, |entry| !entry.is_shrunk()) else { return };
+        let entry = found.stored().assume_plain();
+        let shrunk = entry.with_shrinkable(|parts| {
+            // A command may have replaced the value.
+            (parts.shape.type_name() == table.shape.type_name()).then_some(())?;
+            entry.to_shrunk(parts, table, Saving::Worthwhile)
+        });
+        if let Some(shrunk) = shrunk {
+            found.recode(|entry| entry.become_other(shrunk));
+        }
     }
 
     /// Looks at the next `count` warm keys from the hash `from` on, and shrinks those that had no use. Returns where to go on.
@@ -263,10 +281,7 @@ impl Database {
             let access = self.found_by_hash(hash, |entry| !entry.is_shrunk()).map(|found| found.stored().access());
             match self.shrinker.warm.get_mut(&hash).zip(access).filter(|(key, access)| key.access != *access) {
                 Some((key, access)) => key.access = access,
-                None => {
-                    self.shrinker.forget_warm(hash);
-                    self.shrink_by_hash(hash, false);
-                }
+                None => self.end_warmth(hash),
             }
         }
         hashes.last()?.checked_add(1)
@@ -281,10 +296,11 @@ impl Found<'_> {
             self.database_mut().make_pending(hash);
         }
         let shrunk_bytes = self.stored().memory();
+        let table = is_warm.then(|| self.stored().shared_table()).flatten();
         expand(self);
         if is_warm {
             let bytes = self.stored().memory().saturating_sub(shrunk_bytes) + WARM_KEY_BYTES;
-            let key = WarmKey { access: self.stored().access(), bytes: bytes.try_into().unwrap_or(u32::MAX) };
+            let key = WarmKey { access: self.stored().access(), bytes: bytes.try_into().unwrap_or(u32::MAX), table };
             let shrinker = &mut self.database_mut().shrinker;
             shrinker.forget_warm(hash);
             if let Some(library) = shrinker.library() {

@@ -178,3 +178,31 @@ fn a_key_is_plain_while_it_is_in_heavy_use_and_there_is_room() {
     keyspace.walk(true, false);
     assert_eq!((keyspace.plain_keys(0, "order"), keyspace.library().warm_bytes()), (0, 0));
 }
+
+#[test]
+fn reads_do_not_expand_keys_for_good_whose_kind_has_given_up_its_table() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "item", 0..ENOUGH, order);
+    keyspace.walk(false, true);
+    keyspace.fill(0, "item", ENOUGH..ENOUGH + 2000, noise);
+    keyspace.library().set_warm_bytes_max(5000);
+    for number in 0..ENOUGH {
+        keyspace.read(&format!("item:{number}"), 1);
+    }
+    keyspace.walk(true, false);
+    assert_eq!(keyspace.plain_keys(0, "item"), 2000);
+}
+
+#[test]
+fn small_kinds_do_not_keep_a_large_one_from_learning_during_a_load() {
+    let mut keyspace = Keyspace::new();
+    let _loading = super::Loading::begin(keyspace.library());
+    keyspace.fill(0, "filler", 0..3000, noise);
+    for kind in 0..10 {
+        keyspace.fill(0, &format!("small{kind}"), 0..1600, order);
+    }
+    keyspace.fill(0, "large", 0..4000, order);
+    keyspace.library().learn_now();
+    keyspace.fill(0, "large", 4000..8000, order);
+    assert!(keyspace.plain_keys(0, "large") <= 4001);
+}

@@ -160,9 +160,9 @@ impl<'a> ShrunkRef<'a> {
         unsafe { Table::numbered(self.number()) }
     }
 
-    pub fn users_of_table(self) -> usize {
+    pub fn with_shared_table<R>(self, with: impl FnOnce(&Arc<Table>) -> R) -> R {
         // SAFETY: by the encoding rule the entry owns the number.
-        unsafe { Table::users_of(self.number()) }
+        unsafe { Table::with_shared(self.number(), with) }
     }
 
     fn saved_bytes(self) -> isize {

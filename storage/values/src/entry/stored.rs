@@ -6,6 +6,7 @@ use crate::collection::CollectionRef;
 use crate::shrinking::Table;
 use crate::tables::slot_table::same_bytes;
 use std::borrow::Cow;
+use std::sync::Arc;
 
 /// A borrowed entry in any form.
 #[derive(Clone, Copy, Debug)]
@@ -147,7 +148,13 @@ impl<'a> StoredRef<'a> {
     /// For a shrunk entry, how many values keep its table alive.
     #[must_use]
     pub fn users_of_table(self) -> Option<usize> {
-        self.shrunk().map(ShrunkRef::users_of_table)
+        self.shrunk().map(|shrunk| shrunk.with_shared_table(Arc::strong_count))
+    }
+
+    /// For a shrunk entry, its table.
+    #[must_use]
+    pub fn shared_table(self) -> Option<Arc<Table>> {
+        self.shrunk().map(|shrunk| shrunk.with_shared_table(Arc::clone))
     }
 
     /// See [`EntryRef::access`].

@@ -70,6 +70,9 @@ impl Quicklist {
 
     /// Offers the inner node with this number to `shrink`. Returns the next number, unless there is no such node.
     pub fn shrink_node(&mut self, number: usize, shrink: &mut NodeShrinker<'_>) -> Option<usize> {
+        // This walk reaches them too, and in short steps.
+        self.pushed_front = 0;
+        self.pushed_back = 0;
         (number + 2 < self.nodes.len()).then(|| {
             self.recode(number + 1, |node| node.shrink(shrink));
             number + 1

@@ -10,6 +10,7 @@
 use super::shape::Shape;
 use simurgh_phrases::{Codebook, SLACK};
 use std::cell::RefCell;
+use std::mem::ManuallyDrop;
 use std::ptr::null_mut;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -97,14 +98,13 @@ impl Table {
         unsafe { &*TABLES[usize::from(number)].load(Acquire) }
     }
 
-    /// How many values have the table with this number.
+    /// Calls `with` for the `Arc` of the table with this number.
     ///
     /// # Safety
     /// As for [`Table::numbered`].
-    pub(crate) unsafe fn users_of(number: u16) -> usize {
+    pub(crate) unsafe fn with_shared<R>(number: u16, with: impl FnOnce(&Arc<Self>) -> R) -> R {
         // SAFETY: by the rule the place holds the pointer of a live `Arc`. This one is not dropped, so the count stays.
-        let table = std::mem::ManuallyDrop::new(unsafe { Arc::from_raw(TABLES[usize::from(number)].load(Acquire)) });
-        Arc::strong_count(&table)
+        with(&ManuallyDrop::new(unsafe { Arc::from_raw(TABLES[usize::from(number)].load(Acquire)) }))
     }
 
     /// Takes a count back.

@@ -122,6 +122,8 @@ impl Entries {
     /// Offers the first inner node from the id `cursor` on to `shrink`. Returns where to go on, unless there is no such node.
     pub(crate) fn shrink_node(&mut self, cursor: NodeCursor, shrink: &mut NodeShrinker<'_>) -> Option<NodeCursor> {
         self.last_read.forget();
+        // This walk reaches them too, and in short steps.
+        self.appended_nodes = 0;
         let from = id_at(cursor).max(*self.nodes.keys().nth(1)?);
         let last = *self.nodes.keys().nth_back(PLAIN_LAST_NODES)?;
         let (id, node) = self.nodes.range_mut(from..).next().filter(|(id, _)| **id <= last)?;
@@ -226,6 +228,7 @@ impl Entries {
             return Ok(());
         }
         self.length += valid;
+        self.appended_nodes = self.appended_nodes.saturating_add(1);
         self.insert_node(id, node);
         if self.first_id.is_zero() {
             self.find_first();

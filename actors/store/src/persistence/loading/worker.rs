@@ -308,6 +308,11 @@ impl LoadWorker {
         } else if !database.append_slice(&key, &elements, &loading).map_err(failed)? {
             return Err(malformed(RdbFault::Repeated.into()));
         }
+        // The nodes of later slices shrink as they are appended.
+        if slice.is_first {
+            database.shrink_loaded(&key);
+        }
+        context.layout.library.learn_now();
         match database.occupied(&key).filter(|_| slice.is_tail()).and_then(Edit::new) {
             Some(mut stream) => {
                 ValueSlice::finish_stream(raw.kind, raw.value, &loading, &mut stream).map_err(malformed)

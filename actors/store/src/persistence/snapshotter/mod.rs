@@ -127,7 +127,8 @@ impl Snapshotter {
         let log = GrownLog {
             bytes,
             changes: handles.changes().saturating_sub(handles.folder.snapshots.status().changes_rewritten),
-            data_bytes: handles.memory.allocated_bytes().unwrap_or(0) as u64,
+            data_bytes: (handles.memory.allocated_bytes().unwrap_or(0)
+                + handles.shards.layout().library.figures().saved_bytes) as u64,
             free_bytes,
             delayed_ms: (now_ns - *self.grown_ns.get_or_insert(now_ns)) / 1_000_000,
         };

@@ -5,6 +5,7 @@ use crate::memory::gauge::Gauge;
 use crate::persistence::{DataFolder, Store};
 use crate::shard::{ShardMailbox, ShardMessage};
 use simurgh_log::{AofStage, RoomAdvice, STEP_BYTES_MAX, STEP_BYTES_MIN};
+use simurgh_storage::KeySizes;
 use simurgh_storage::aof::manifest::temporary_name;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -17,6 +18,8 @@ const GROWTH_SHARE_MIN: u64 = 4;
 const SMALL_DISK_BYTES: u64 = 256 << 20;
 /// The writer makes the reserve between two groups, which wait for it.
 const RESERVE_BYTES_MAX: u64 = 16 << 20;
+/// A file has a member of a large set as text, and memory has a number or a UUID in binary.
+const MEMBER_SURPLUS_BYTES: u64 = 20;
 /// The room is measured again after this share of it has been written.
 const STEPS: u64 = 16;
 
@@ -37,12 +40,17 @@ impl RoomMeter {
         DiskRoom::measure(self, group_bytes).await.map(|room| room.advice())
     }
 
-    /// The memory of the keys. A busy shard's figure may be old, so the last base stands in for it.
+    /// The memory that the keys would take in their plain forms. A busy shard's figure may be old, so the last base stands in for it.
     fn data_bytes(&self) -> u64 {
         let shards = self.shards.layout().shards;
         let is_asked = |index: &usize| self.shards.try_ask(*index, &mut ShardMessage::PublishSize).is_some();
         let is_fresh = (0..shards).filter(is_asked).count() == shards;
-        let bytes = self.memory.shard_bytes() as u64;
+        let mut sizes = KeySizes::default();
+        for index in 0..shards {
+            self.shards.try_ask(index, &mut ShardMessage::CountSizes(&mut sizes));
+        }
+        let stored_bytes = self.memory.shard_bytes() + self.shards.layout().library.figures().saved_bytes;
+        let bytes = stored_bytes as u64 + sizes.members_of_large_sets() * MEMBER_SURPLUS_BYTES;
         if is_fresh { bytes } else { bytes.max(base_bytes(&self.folder)) }
     }
 }
@@ -56,7 +64,7 @@ struct DiskRoom {
     grown_bytes: u64,
     /// The records that wait for the writer.
     queued_bytes: u64,
-    /// What a rewrite would write. The file and the memory of the data both exceed that, as a rule.
+    /// What a rewrite would write. The file and the plain size of the data both exceed that, as a rule.
     needed_bytes: u64,
     /// What a running rewrite has written of that, or what a running save gives back by replacing the last snapshot.
     lent: Lent,

@@ -13,6 +13,8 @@ use simurgh_values::sorted_set::{SortedSet, SortedSetLimits};
 const NOT_A_NUMBER: u8 = 253;
 const INFINITE: u8 = 254;
 const MINUS_INFINITE: u8 = 255;
+/// So many members are read before the form is chosen. By default, a packed sorted set has no more.
+const FORM_MEMBERS: usize = 128;
 
 pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<SortedSet, RdbFault> {
     let limits = SortedSetLimits::new(loading.packing, loading.hasher);
@@ -22,10 +24,18 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>)
         _ => {
             let mut set = SortedSet::default();
             let count = read_length(cursor)?;
-            for _ in 0..count {
+            let mut pairs = (0..count).map(|_| {
                 let member = read_string(cursor, loading.string_bytes_max)?;
                 let score =
                     if kind == kind::ZSET_2 { f64::from_le_bytes(cursor.array()?) } else { read_old_score(cursor)? };
+                Ok::<_, RdbFault>((member, score))
+            });
+            // A listpack turns a score of -0 into 0, so the form is chosen before the first member is added.
+            let first = pairs.by_ref().take(FORM_MEMBERS).collect::<Result<Vec<_>, _>>()?;
+            let longest = first.iter().map(|(member, _)| member.len()).max().unwrap_or(0);
+            set.make_room(usize::try_from(count).unwrap_or(usize::MAX), longest, &limits);
+            for pair in first.into_iter().map(Ok).chain(pairs) {
+                let (member, score) = pair?;
                 add(&mut set, &member, score, &limits)?;
             }
             Ok(set)
