@@ -127,7 +127,7 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     client.session.exec_length = Some(transaction.len());
     client.effects.begin_transaction();
     let request = std::mem::take(&mut client.effects.request);
-    client.script.has_filled_container = false;
+    client.script.growth = Default::default();
     for (index, (command, args)) in transaction.commands().enumerate() {
         client.effects.request = transaction.request_buffer(index);
         match Admission::of(client).admit(command, &args).and_then(|()| check_container(client, command, shards)) {

@@ -141,6 +141,24 @@ fn a_script_or_a_transaction_stops_before_it_overfills_the_container() {
 
 #[test]
 #[ignore = "needs user namespaces"]
+fn what_a_script_has_deleted_does_not_pass_for_room() {
+    for (step, fits) in [(2, false), (1, true)] {
+        let mut site = container(VERSION_2);
+        let mut client = site.start("--threads 2 --appendonly no --enable-debug-command yes --string-compression no");
+        let of_program = peak_megabytes(&mut client);
+        ask_ok(&mut client, "DEBUG POPULATE 90000 small 2000");
+        let script = format!(
+            "for key = 0, 90000, {step} do redis.call('DEL', 'small:' .. key) end \
+             for key = 1, 150 do redis.call('SETRANGE', key, 1000000, 'x') end"
+        );
+        assert_eq!(!ask(&mut client, &["EVAL", &script, "0"]).contains("OOM"), fits);
+        let peak = peak_megabytes(&mut client) - of_program;
+        assert!(peak < LIMIT_MEBIBYTES, "a peak of {peak} MiB after deleting one key in {step}");
+    }
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
 fn unfinished_requests_are_closed_before_they_overfill_the_container() {
     let mut site = container(VERSION_2);
     let mut client = site.start("--threads 2");
@@ -212,7 +230,7 @@ fn a_full_cache_takes_large_values() {
 #[ignore = "needs user namespaces"]
 fn the_holes_of_deleted_values_count_and_are_closed() {
     let mut site = container(VERSION_2);
-    let mut client = site.start("--threads 2 --appendonly no --enable-debug-command yes");
+    let mut client = site.start("--threads 2 --appendonly no --enable-debug-command yes --string-compression no");
     let of_program = peak_megabytes(&mut client);
     ask_ok(&mut client, "DEBUG POPULATE 90000 small 2000");
     ask(&mut client, &["EVAL", "for key = 0, 90000, 2 do redis.call('DEL', 'small:' .. key) end", "0"]);

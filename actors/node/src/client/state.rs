@@ -165,12 +165,27 @@ pub struct Served {
     pub command: ServedCommand,
 }
 
+/// The memory that a script or a transaction has added, as of its last write.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RequestGrowth {
+    /// With what it has deleted.
+    pub(crate) net_bytes: isize,
+    /// Without that.
+    pub(crate) added_bytes: usize,
+    /// `added_bytes` when the allocator was last asked.
+    pub(crate) measured_at_bytes: usize,
+    /// The allocator then had no room left.
+    pub(crate) is_at_brink: bool,
+    /// The container has refused a write.
+    pub(crate) has_filled_container: bool,
+}
+
 /// The script that a client runs.
 #[derive(Debug, Default)]
 pub struct ScriptState {
     pub rules: ScriptRules,
-    /// The container has refused a write of this script, or of the transaction that is running.
-    pub has_filled_container: bool,
+    /// What this script, or the transaction that is running, has added in a container.
+    pub growth: RequestGrowth,
     pub has_written: bool,
     pub errors: ScriptErrors,
     /// Whether the request has to run its script again.

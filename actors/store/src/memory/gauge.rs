@@ -164,10 +164,10 @@ impl Gauge {
         self.publish_beyond(shard, self.step_bytes(max))
     }
 
-    /// What the holder of a shard has added since it last published.
+    /// What the holder of a shard has added since it last published, less what it has removed.
     #[inline]
-    pub fn unpublished_bytes(&self, shard: &Shard) -> usize {
-        shard.bytes().saturating_sub(self.published[shard.index()].load(Ordering::Relaxed))
+    pub fn unpublished_bytes(&self, shard: &Shard) -> isize {
+        shard.bytes().wrapping_sub(self.published[shard.index()].load(Ordering::Relaxed)).cast_signed()
     }
 
     /// One request has added so many bytes. A reading from its middle has taken them for `rest`, and must not serve as the ceiling.
@@ -261,10 +261,21 @@ impl Gauge {
         // Other threads go on meanwhile, and what they add or free must not pass for a hole.
         let bytes = pages_before.min(self.page_bytes()).saturating_sub(figures.allocated);
         self.holes.note(bytes, container, max, now_ns);
-        // The allocator would keep freed pages for some seconds, and one arena does not use those of another.
+        self.purge_near_limit(container, figures);
+    }
+
+    /// The allocator would keep freed pages for some seconds, and one arena does not use those of another.
+    fn purge_near_limit(&self, container: ContainerMemory, figures: AllocatorFigures) {
         if figures.resident as u64 > container.page_bytes_max() {
             self.purge();
         }
+    }
+
+    /// The bytes of the allocator's pages that cannot be given back. Near the limit, the others are.
+    pub fn needed_page_bytes(&self, container: ContainerMemory) -> usize {
+        let Some(figures) = self.figures_of_allocator() else { return 0 };
+        self.purge_near_limit(container, figures);
+        figures.active
     }
 
     /// Whether writes must wait for holes to be closed under the limit `max`.

@@ -45,7 +45,7 @@ pub(super) fn content(fixture: &Fixture) -> KeyspaceContent {
     for shard in &fixture.shards {
         for number in 0..shard.databases() {
             shard.database(number).for_each(|entry| {
-                let value = (entry.expires_at(), entry.type_name(), value_of(entry));
+                let value = (entry.expires_at(), entry.type_name(), value_of(entry.expand().view()));
                 content.insert((number, entry.key().to_vec()), value);
             });
         }

@@ -357,7 +357,7 @@ proptest! {
         // The nodes as they would be dumped are good ones, and make the same entries.
         let mut loaded = Entries::default();
         for (id, node) in stream.entries.nodes() {
-            let node = simurgh_values::packed::listpack::Listpack::from_bytes(node.as_bytes()).unwrap();
+            let node = simurgh_values::packed::listpack::Listpack::from_bytes(node.open().as_bytes()).unwrap();
             loaded.push_node(id, node).unwrap();
         }
         check_against(&loaded, &model, StreamId::MIN, StreamId::MAX);

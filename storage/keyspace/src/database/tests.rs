@@ -39,11 +39,11 @@ fn c21_memory_is_counted_exactly() {
                     (round % 2 == 0).then_some(7),
                     RequestBuffer::NONE,
                 ),
-                4 => assert!(
-                    entry
-                        .store(StringValue::Bytes(&[b'v'; 9]), Encoding::Embstr, None, 1, RequestBuffer::NONE)
-                        .is_none()
-                ),
+                4 => {
+                    let found = database.found(&key).unwrap();
+                    let value = StringValue::Bytes(&[b'v'; 9]);
+                    assert!(found.store(&key, value, Encoding::Embstr, None, 1, RequestBuffer::NONE).1.is_none());
+                }
                 _ => entry.remove(),
             }
         } else {

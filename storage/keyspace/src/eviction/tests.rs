@@ -145,7 +145,7 @@ fn random_draws_are_even_over_databases_and_keys() {
         let mut drawn = [0usize; 1000];
         for _ in 0..100_000 {
             let (_, entry) = eviction.draw(&world.shard, &mut world.random).unwrap();
-            drawn[number(std::str::from_utf8(entry.key()).unwrap())] += 1;
+            drawn[number(std::str::from_utf8(&entry.key()).unwrap())] += 1;
         }
         let mean = if policy.is_volatile() { 200 } else { 100 };
         for (index, count) in drawn.into_iter().enumerate() {
@@ -168,7 +168,7 @@ fn samples_are_even_over_keys_with_and_without_an_expiry() {
         for _ in 0..40_000 {
             eviction.draw_neighbours(&world.shard, &mut world.random, 5, &mut sample).unwrap();
             assert_eq!(sample.len(), 5);
-            sample.drain(..).for_each(|entry| drawn[number(std::str::from_utf8(entry.key()).unwrap())] += 1);
+            sample.drain(..).for_each(|entry| drawn[number(std::str::from_utf8(&entry.key()).unwrap())] += 1);
         }
         let mean = if policy.is_volatile() { 200 } else { 100 };
         for (index, count) in drawn.into_iter().enumerate() {

@@ -58,7 +58,9 @@ impl<'a> ScriptHost<'a> {
     ) -> Self {
         (client.script.rules, client.script.has_written) = (rules, false);
         let slot = ScriptSlots::new(&client.session, rules, keys);
-        client.script.has_filled_container &= client.session.exec_length.is_some();
+        if client.session.exec_length.is_none() {
+            client.script.growth = Default::default();
+        }
         let looked_ticks = client.batch.ticks;
         Self { client, shards, watcher, slot, calls: 0, looked_ticks, has_acted: false, restarts: false }
     }

@@ -26,7 +26,7 @@ fn run(operations: &[(bool, u16)], hash: fn(u16) -> u64) {
             (true, None) => {
                 let entry = Entry::new(&bytes, StringValue::Int(step as i64), Encoding::Int, None, 0);
                 table.insert(hash(*key), entry);
-                assert_eq!(table.get(hash(*key), &bytes).unwrap().key(), bytes);
+                assert_eq!(table.get(hash(*key), &bytes).unwrap().key_area(), bytes);
                 model.insert(*key, step as i64);
             }
             (true, Some(mut place)) => {
@@ -46,8 +46,8 @@ fn run(operations: &[(bool, u16)], hash: fn(u16) -> u64) {
     assert_eq!(by_rank, table.iter().map(|entry| entry.key()).collect::<Vec<_>>());
     let mut seen = BTreeMap::new();
     table.for_each(|entry| {
-        let StoredString::Int(value) = entry.string().unwrap() else { panic!("integers went in") };
-        let key = u16::from_be_bytes(entry.key().try_into().expect("two bytes"));
+        let StoredString::Int(value) = entry.assume_plain().string().unwrap() else { panic!("integers went in") };
+        let key = u16::from_be_bytes(entry.key_area().try_into().expect("two bytes"));
         assert!(seen.insert(key, value).is_none());
     });
     assert_eq!(seen, model);
@@ -75,7 +75,7 @@ proptest! {
         let (mut seen, mut cursor, mut changes) = (BTreeSet::new(), 0, changes.chunks(3));
         loop {
             cursor = table.scan(cursor, |entry| {
-                seen.insert(u16::from_be_bytes(entry.key().try_into().expect("two bytes")));
+                seen.insert(u16::from_be_bytes(entry.key_area().try_into().expect("two bytes")));
             });
             if cursor == 0 {
                 break;
