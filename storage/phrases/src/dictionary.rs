@@ -5,7 +5,7 @@ use std::ops::Range;
 
 /// A shorter phrase would hardly save bits, and far more places would need a search.
 pub(crate) const PHRASE_BYTES_MIN: usize = 4;
-pub(crate) const PHRASE_BYTES_MAX: usize = 255;
+pub(crate) const PHRASE_BYTES_MAX: usize = 64;
 /// A decoder copies a phrase in pieces of this length.
 pub(crate) const COPIED_BYTES: usize = 32;
 /// Stands for no phrase.

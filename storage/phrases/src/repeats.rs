@@ -83,7 +83,13 @@ impl<'a> Search<'a, '_> {
 
     /// Notes the repeats among `places`, which agree in their first `depth` bytes and are in the order of their records.
     fn descend(&mut self, places: &mut [Place], depth: usize) {
-        if places.len() > self.steps_left || !self.are_shared(places) || self.are_parts_of_longer(places) {
+        if self.are_shared(places) && !self.are_parts_of_longer(places) {
+            self.extend(places, depth);
+        }
+    }
+
+    fn extend(&mut self, places: &mut [Place], depth: usize) {
+        if places.len() > self.steps_left {
             return;
         }
         self.steps_left -= places.len();
@@ -98,8 +104,12 @@ impl<'a> Search<'a, '_> {
         if depth >= PHRASE_BYTES_MIN {
             self.found.push(Repeat { text: &self.text_at(places[0])[..depth], count: places.len() });
         }
+        // A longer repeat becomes several phrases in a row. A text that differs in one of them still has the others.
         if depth == PHRASE_BYTES_MAX {
-            return;
+            for place in &mut *places {
+                place.at += PHRASE_BYTES_MAX as u32;
+            }
+            return self.extend(places, 0);
         }
         // The byte after the common ones and then the place, as one number, which sorts fastest.
         let order_of = |place: &Place| {

@@ -60,6 +60,13 @@ fn no_part_of_a_secret_becomes_a_phrase_however_often_its_records_repeat_it() {
 }
 
 #[test]
+fn a_long_common_text_is_learned_whole_and_survives_a_change_at_its_start() {
+    let common: String = (0..200).map(secret).collect();
+    let codebook = learned(&vec![format!("first {common}").into(); 20]);
+    assert!(assert_comes_back(&codebook, format!("other {common}").as_bytes()) < 150);
+}
+
+#[test]
 fn runs_and_periods_are_learned() {
     for period in [&b"x"[..], b"\0", b"ab", b"0123456789"] {
         let codebook = learned(&vec![period.repeat(300); 100]);

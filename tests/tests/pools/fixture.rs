@@ -6,7 +6,10 @@ use simurgh_tests::server::Server;
 
 /// A node without files. `options` are separated by spaces.
 pub fn cache(options: &str) -> Server {
-    let words = ["--appendonly", "no", "--save", ""].into_iter().chain(options.split_whitespace());
+    // The tests fill it with one repeated letter, which would shrink to nothing.
+    let words = ["--appendonly", "no", "--save", "", "--string-compression", "no"]
+        .into_iter()
+        .chain(options.split_whitespace());
     start(&words.collect::<Vec<_>>())
 }
 

@@ -12,7 +12,7 @@ const POLICIES: [&str; 2] = ["allkeys-lru", "noeviction"];
 
 /// A server with 20 MB of data.
 fn filled(options: &str) -> Peer {
-    let mut peer = Peer::ours(&format!("--rdbcompression no {options}"));
+    let mut peer = Peer::ours(&format!("--rdbcompression no --string-compression no {options}"));
     assert_eq!(peer.ask(&format!("DEBUG POPULATE {KEYS} key 10000")), "OK");
     peer
 }

@@ -99,6 +99,8 @@ fn fill_collections(client: &mut TestClient) {
         }
     }
     ask_ok(client, "XGROUP CREATE stream readers 0");
+    // All types have this prefix, and none may get another's table.
+    ask_ok(client, &["SET", "string", &document()]);
     ask_ok(client, &["JSON.SET", "document", "$", &document()]);
 }
 
@@ -212,7 +214,9 @@ fn a_full_node_restarts_with_all_its_keys_and_within_its_limit() {
     server.launch().unwrap();
     let mut client = connect(&server);
     assert_eq!(ask(&mut client, "DBSIZE"), keys);
-    assert!(info_number(&mut client, "used_memory_dataset") < 9 << 20);
+    wait_until("the data fits within a tenth", || {
+        info_number(&mut client, "used_memory_dataset") < (8 << 20) * 11 / 10
+    });
 }
 
 #[test]

@@ -36,7 +36,8 @@ fn too_little_address_space_is_named() {
 #[test]
 fn a_compressed_list_is_smaller_and_reads_the_same_after_a_reload() {
     let figures = ["0", "1"].map(|depth| {
-        let server = start(&["--list-compress-depth", depth, "--enable-debug-command", "yes"]);
+        let server =
+            start(&["--list-compress-depth", depth, "--enable-debug-command", "yes", "--string-compression", "no"]);
         let mut client = connect(&server);
         let script =
             "for i = 1, 20000 do redis.call('RPUSH', KEYS[1], 'request finished with status 200, number ' .. i) end";

@@ -7,6 +7,11 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
+/// The values here are one repeated letter, which would shrink to nothing.
+fn start_plain(options: &[&str]) -> simurgh_tests::server::Server {
+    start(&[options, &["--string-compression", "no"]].concat())
+}
+
 fn stream(server: &Server) -> TcpStream {
     let stream = connect_raw(server.address);
     stream.set_write_timeout(Some(Duration::from_secs(2))).expect("a timeout can be set");
@@ -31,7 +36,7 @@ fn is_oom(value: &RespValue) -> bool {
 
 #[test]
 fn an_unauthenticated_client_that_never_reads_is_disconnected() {
-    let server = start(&["--requirepass", "secret"]);
+    let server = start_plain(&["--requirepass", "secret"]);
     let mut stream = stream(&server);
     let request = b"GET a\r\n".repeat(10_000);
     // About thirty megabytes of replies: more than the kernel's buffers take.
@@ -41,7 +46,7 @@ fn an_unauthenticated_client_that_never_reads_is_disconnected() {
 
 #[test]
 fn replies_from_before_a_reset_arrive_whole() {
-    let server = start(&["--requirepass", "secret"]);
+    let server = start_plain(&["--requirepass", "secret"]);
     // The larger reply exceeds the kernel's buffers, so most of it still waits after the first send.
     for length in [50_000, 20_000_000] {
         let mut stream = stream(&server);
@@ -60,7 +65,7 @@ fn replies_from_before_a_reset_arrive_whole() {
 #[test]
 fn output_limits_apply_below_and_above_the_backpressure_threshold() {
     for limit in ["normal 100000 0 0", "normal 20000000 0 0"] {
-        let server = start(&["--client-output-buffer-limit", limit]);
+        let server = start_plain(&["--client-output-buffer-limit", limit]);
         let mut client = connect(&server);
         client.ask(&["SET", "big", &"x".repeat(100_000)]).expect("a reply");
         let mut stream = stream(&server);
@@ -73,7 +78,7 @@ fn output_limits_apply_below_and_above_the_backpressure_threshold() {
 
 #[test]
 fn a_stalled_subscriber_is_disconnected_and_blocks_no_publisher() {
-    let server = start(&["--client-output-buffer-limit", "pubsub 1mb 0 0"]);
+    let server = start_plain(&["--client-output-buffer-limit", "pubsub 1mb 0 0"]);
     let mut slow = stream(&server);
     slow.write_all(b"SUBSCRIBE news\r\n").expect("a request fits into the socket");
     let mut reader = connect(&server);
@@ -94,7 +99,7 @@ fn a_stalled_subscriber_is_disconnected_and_blocks_no_publisher() {
 
 #[test]
 fn a_long_pipeline_of_large_replies_is_answered_to_its_end() {
-    let server = start(&[]);
+    let server = start_plain(&[]);
     let mut client = connect(&server);
     client.ask(&["SET", "big", &"x".repeat(100_000)]).expect("a reply");
     let mut stream = stream(&server);
@@ -109,7 +114,7 @@ fn a_long_pipeline_of_large_replies_is_answered_to_its_end() {
 
 #[test]
 fn a_pipeline_of_80_mb_may_be_sent_before_any_reply_is_read() {
-    let server = start(&[]);
+    let server = start_plain(&[]);
     let (mut stream, bulk) = (stream(&server), format!("$10000\r\n{}\r\n", "x".repeat(10_000)));
     stream.set_write_timeout(Some(Duration::from_secs(30))).unwrap();
     stream.write_all(format!("*2\r\n$4\r\nECHO\r\n{bulk}").repeat(8000).as_bytes()).expect("the server reads on");
@@ -120,7 +125,7 @@ fn a_pipeline_of_80_mb_may_be_sent_before_any_reply_is_read() {
 
 #[test]
 fn an_unfinished_request_has_a_limit() {
-    let server = start(&["--client-query-buffer-limit", "1mb"]);
+    let server = start_plain(&["--client-query-buffer-limit", "1mb"]);
     let mut stream = stream(&server);
     let _ = stream.write_all(b"*2\r\n$3\r\nGET\r\n$10000000\r\n");
     let _ = stream.write_all(&[b'x'; 3_000_000]);
@@ -130,7 +135,7 @@ fn an_unfinished_request_has_a_limit() {
 #[test]
 fn a_value_of_2_gib_is_refused_and_the_server_goes_on() {
     let options = ["--proto-max-bulk-len", "8gb", "--client-query-buffer-limit", "8gb"];
-    let server = start(&options);
+    let server = start_plain(&options);
     let mut client = connect(&server);
     for line in ["SETBIT k 17179869176 1", "SETRANGE k 2147483647 x", "BITFIELD k SET u8 17179869176 1"] {
         let reply = client.ask(&line.split(' ').collect::<Vec<_>>()).expect("a reply");
@@ -148,7 +153,7 @@ fn a_value_of_2_gib_is_refused_and_the_server_goes_on() {
 
 #[test]
 fn without_eviction_commands_that_need_memory_are_refused() {
-    let server = start(&["--maxmemory", "6mb", "--appendonly", "no"]);
+    let server = start_plain(&["--maxmemory", "6mb", "--appendonly", "no"]);
     let mut client = connect(&server);
     let value = "x".repeat(10_000);
     let mut set = |key: usize| client.ask(&["SET", &key.to_string(), &value]).expect("a reply");
@@ -166,7 +171,7 @@ fn without_eviction_commands_that_need_memory_are_refused() {
 #[test]
 fn with_eviction_nothing_is_refused() {
     let options = ["--maxmemory", "6mb", "--maxmemory-policy", "allkeys-lru", "--appendonly", "no"];
-    let server = start(&options);
+    let server = start_plain(&options);
     let mut client = connect(&server);
     let value = "x".repeat(10_000);
     for key in 0..2000 {
@@ -182,7 +187,7 @@ fn with_eviction_nothing_is_refused() {
 fn the_messages_of_an_eviction_evict_no_further_keys() {
     // On a busy machine, a second thread may not run within the delivery window of its listeners' messages.
     let options = "--threads 1 --maxmemory-policy allkeys-lru --appendonly no --notify-keyspace-events Ee";
-    let server = start(&options.split(' ').collect::<Vec<_>>());
+    let server = start_plain(&options.split(' ').collect::<Vec<_>>());
     let mut client = connect(&server);
     let mut listeners = [(); 10].map(|()| connect(&server));
     for listener in &mut listeners {
@@ -203,7 +208,7 @@ fn the_messages_of_an_eviction_evict_no_further_keys() {
 #[test]
 fn a_pause_of_writes_holds_eviction_back_too() {
     let options = ["--maxmemory-policy", "allkeys-lru", "--appendonly", "no"];
-    let server = start(&options);
+    let server = start_plain(&options);
     let mut client = connect(&server);
     for key in 0..1000 {
         client.ask(&["SET", &key.to_string(), &"x".repeat(10_000)]).expect("a reply");
@@ -222,7 +227,7 @@ fn a_pause_of_writes_holds_eviction_back_too() {
 
 #[test]
 fn latency_histograms_are_shared_by_threads_and_are_not_used_memory() {
-    let server = start(&["--threads", "8", "--appendonly", "no"]);
+    let server = start_plain(&["--threads", "8", "--appendonly", "no"]);
     let mut clients: Vec<_> = (0..16).map(|_| connect(&server)).collect();
     let reads = ask(&mut clients[0], "COMMAND LIST FILTERBY ACLCAT read");
     let mut requests = Vec::new();
@@ -245,7 +250,7 @@ fn latency_histograms_are_shared_by_threads_and_are_not_used_memory() {
 
 #[test]
 fn a_blocked_client_that_has_sent_much_and_closed_takes_no_job() {
-    let server = start(&["--appendonly", "no"]);
+    let server = start_plain(&["--appendonly", "no"]);
     let (mut client, mut worker) = (connect(&server), stream(&server));
     worker.write_all(&[&b"BLPOP jobs 0\r\n"[..], &b"PING\r\n".repeat(100_000)].concat()).expect("the server reads on");
     wait_until("the worker is blocked", || info_number(&mut client, "blocked_clients") == 1);
@@ -258,7 +263,7 @@ fn a_blocked_client_that_has_sent_much_and_closed_takes_no_job() {
 #[ignore = "needs the release build"]
 fn a_large_reply_of_a_small_value_evicts_no_key() {
     let options = "--appendonly no --maxmemory-policy allkeys-lru --list-compress-depth 1 --enable-debug-command yes";
-    let server = start(&options.split(' ').collect::<Vec<_>>());
+    let server = start_plain(&options.split(' ').collect::<Vec<_>>());
     let mut client = connect(&server);
     let fill = "local text = ('x'):rep(4000) for i = 1, 10000 do redis.call('RPUSH', 'list', text) end return 1";
     assert_eq!(ask(&mut client, &["EVAL", fill, "0"]), "1");
@@ -275,7 +280,7 @@ fn a_large_reply_of_a_small_value_evicts_no_key() {
 #[test]
 fn a_large_dump_that_is_being_read_evicts_no_key() {
     let options = "--appendonly no --maxmemory-policy allkeys-lru --rdbcompression no --enable-debug-command yes";
-    let server = start(&options.split(' ').collect::<Vec<_>>());
+    let server = start_plain(&options.split(' ').collect::<Vec<_>>());
     let mut client = connect(&server);
     let fill = "for i = 1, 2000 do local words = {} for j = 1, 250 do words[j] = redis.sha1hex(i * 250 + j) end \
         redis.call('RPUSH', 'list', table.concat(words)) end return 1";
@@ -297,7 +302,7 @@ fn a_large_dump_that_is_being_read_evicts_no_key() {
 #[test]
 fn a_write_whose_reply_is_cut_is_whole() {
     for limit in [["--client-output-buffer-limit", "normal 1mb 0 0"], ["--maxmemory-clients", "3mb"]] {
-        let server = start(&limit);
+        let server = start_plain(&limit);
         let (mut client, mut cut) = (connect(&server), stream(&server));
         (0..100).for_each(|_| _ = ask(&mut client, &["RPUSH", "list", &"x".repeat(100_000)]));
         cut.write_all(b"MULTI\r\nLPOP list 90\r\nSET after 1\r\nEXEC\r\n").expect("the requests fit into the socket");
@@ -308,7 +313,7 @@ fn a_write_whose_reply_is_cut_is_whole() {
 
 #[test]
 fn large_replies_hide_no_other_memory_from_maxmemory() {
-    let server = start(&["--appendonly", "no", "--maxmemory", "16mb"]);
+    let server = start_plain(&["--appendonly", "no", "--maxmemory", "16mb"]);
     let mut client = connect(&server);
     let library = "#!lua name=l\nlocal memo = {}\n\
                    redis.register_function('keep', function() memo[#memo + 1] = ('x'):rep(1e6) .. #memo return 1 end)";
@@ -324,7 +329,7 @@ fn large_replies_hide_no_other_memory_from_maxmemory() {
 
 #[test]
 fn a_reply_counts_against_maxmemory_once_its_client_has_stopped_reading() {
-    let server = start(&["--appendonly", "no", "--maxmemory", "16mb"]);
+    let server = start_plain(&["--appendonly", "no", "--maxmemory", "16mb"]);
     let (mut client, mut reader) = (connect(&server), stream(&server));
     assert_eq!(ask(&mut client, &["SADD", "set", &"x".repeat(10_000)]), "1");
     reader.write_all(b"SRANDMEMBER set -4000\r\n").expect("a request fits into the socket");
@@ -335,7 +340,7 @@ fn a_reply_counts_against_maxmemory_once_its_client_has_stopped_reading() {
 
 #[test]
 fn a_limit_that_is_lifted_during_a_wait_costs_no_element() {
-    let server = start(&["--appendonly", "no", "--client-output-buffer-limit", "normal 1mb 0 0"]);
+    let server = start_plain(&["--appendonly", "no", "--client-output-buffer-limit", "normal 1mb 0 0"]);
     let (mut client, mut worker) = (connect(&server), connect(&server));
     worker.send(b"BLPOP jobs 0\r\n").expect("a request fits into the socket");
     wait_until("the worker is blocked", || info_number(&mut client, "blocked_clients") == 1);
@@ -348,7 +353,7 @@ fn a_limit_that_is_lifted_during_a_wait_costs_no_element() {
 #[ignore = "needs the release build"]
 fn the_timer_evicts_no_key_for_a_large_reply_inside_a_script() {
     let options = "--appendonly no --threads 2 --hz 500 --maxmemory-policy allkeys-lru --enable-debug-command yes";
-    let server = start(&options.split(' ').collect::<Vec<_>>());
+    let server = start_plain(&options.split(' ').collect::<Vec<_>>());
     let mut client = connect(&server);
     assert_eq!(ask(&mut client, "DEBUG POPULATE 10000 key 1000"), "OK");
     assert_eq!(ask(&mut client, &["XADD", "stream", "1-1", "field", &"x".repeat(200_000)]), "1-1");
@@ -363,7 +368,7 @@ fn the_timer_evicts_no_key_for_a_large_reply_inside_a_script() {
 
 #[test]
 fn many_patterns_of_a_sort_share_one_copy_of_a_large_element() {
-    let server = start(&["--appendonly", "no"]);
+    let server = start_plain(&["--appendonly", "no"]);
     let mut client = connect(&server);
     assert_eq!(ask(&mut client, &["RPUSH", "list", &"x".repeat(1 << 20)]), "1");
     let before = peak_megabytes(&mut client);
@@ -373,7 +378,7 @@ fn many_patterns_of_a_sort_share_one_copy_of_a_large_element() {
 
 #[test]
 fn a_client_that_stops_inside_a_request_keeps_no_wide_buffer() {
-    let server = start(&["--appendonly", "no"]);
+    let server = start_plain(&["--appendonly", "no"]);
     let (mut client, mut writer) = (connect(&server), stream(&server));
     let request = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000\r\n{}\r\n", "v".repeat(1000));
     writer.write_all([&request.repeat(100), "*2\r\n$3\r\nGE"].concat().as_bytes()).unwrap();

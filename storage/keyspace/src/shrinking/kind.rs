@@ -72,7 +72,7 @@ pub(super) struct Kind {
     pub id: u64,
     /// Tells it from an earlier kind with the same id, whose lesson may still come back.
     pub serial: u64,
-    shape: Shape,
+    pub shape: Shape,
     pub table: Option<Arc<Table>>,
     stage: Stage,
     trial: Trial,

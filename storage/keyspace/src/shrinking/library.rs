@@ -182,9 +182,7 @@ impl Library {
 
     #[inline]
     pub(super) fn name_of(&self, database: usize, shape: Shape, key: &[u8]) -> KindName {
-        // The names of the types that shrink differ in their first two bytes.
-        let of_type = u16::from_le_bytes(*shape.type_name().as_bytes().first_chunk().expect("a name has two letters"));
-        let place = (database as u64) << 16 | u64::from(of_type);
+        let place = (database as u64) << 8 | u64::from(shape.number());
         let id = self.hasher.hash(prefix_of(key)) ^ place.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(32);
         KindName { id: id.max(1), database, shape }
     }
@@ -214,7 +212,8 @@ impl Library {
         }
         let slot = self.slot_of(name.id).or_else(|| self.claim(name))?;
         let mut held = lock(&slot.kind);
-        let kind = held.as_mut().filter(|kind| kind.id == name.id)?;
+        let kind =
+            held.as_mut().filter(|kind| kind.id == name.id && kind.shape.type_name() == name.shape.type_name())?;
         let saving = self.saving();
         let weight = if kind.is_busy() { 1 } else { COUNTED_SHARE };
         if kind.count(offer, weight, saving) && self.takes_sample(saving) {

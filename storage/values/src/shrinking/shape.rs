@@ -27,6 +27,21 @@ pub enum Shape {
 }
 
 impl Shape {
+    /// Tells the built-in types apart. All extensions share one number.
+    #[must_use]
+    #[inline]
+    pub fn number(self) -> u8 {
+        match self {
+            Self::String => 0,
+            Self::List => 1,
+            Self::Hash => 2,
+            Self::Set => 3,
+            Self::SortedSet => 4,
+            Self::Stream => 5,
+            Self::Extension { .. } => 6,
+        }
+    }
+
     /// As `TYPE` gives it.
     #[must_use]
     #[inline]
