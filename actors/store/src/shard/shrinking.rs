@@ -33,6 +33,8 @@ pub async fn learn(shards: Arc<ShardMailbox>) {
     let library = &shards.context.layout.library;
     loop {
         let lesson = std::future::poll_fn(|task| library.poll_lesson(task.waker())).await;
+        // A lesson takes some megabytes for a moment, which must not evict keys or refuse writes.
+        let _transient = shards.context.memory.transient.add_copy();
         library.install(blocking::run(|| lesson.learn()).await);
     }
 }
