@@ -22,7 +22,7 @@ fn run_for_each(client: &mut TestClient, condition: &str, request: &str, bytes: 
 #[ignore = "needs the release build"]
 fn scattered_values_of_each_type_move_together_and_stay_the_same() {
     let options = "--appendonly no --threads 2 --enable-debug-command yes --active-defrag-ignore-bytes 2mb \
-                   --active-defrag-cycle-min 50 --active-defrag-cycle-max 75";
+                   --active-defrag-cycle-min 50 --active-defrag-cycle-max 75 --string-compression no";
     let server = start(&options.split_whitespace().collect::<Vec<_>>());
     let mut client = connect(&server);
     // Each kind has a size class of its own, so none fills the gaps of another.

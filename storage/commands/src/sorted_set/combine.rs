@@ -76,7 +76,8 @@ impl<'a> CombineSource<'a> {
 
 pub(crate) fn text<'a>(member: Member<'a>) -> Cow<'a, [u8]> {
     match member {
-        Member::Int(_) | Member::Uuid(_) | Member::Long(_) => Cow::Owned(member.to_vec()),
+        Member::Int(_) | Member::Uuid(_) => Cow::Owned(member.to_vec()),
+        Member::Long(long) => Cow::Borrowed(long.text()),
         Member::Bytes(bytes) => Cow::Borrowed(bytes),
     }
 }

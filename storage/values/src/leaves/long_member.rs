@@ -12,6 +12,13 @@ impl LongMember {
         Self(text.into())
     }
 
+    /// The text.
+    #[must_use]
+    #[inline]
+    pub fn text(&self) -> &[u8] {
+        &self.0
+    }
+
     /// Calls `with` with the text.
     #[inline]
     pub fn with_text<R>(&self, with: impl FnOnce(&[u8]) -> R) -> R {

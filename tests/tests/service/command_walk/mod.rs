@@ -12,7 +12,9 @@ use simurgh_tests::server::{Program, Server};
 use std::collections::BTreeSet;
 
 /// The limits are `maxmemory`, which is set later, 2 MiB for a reply or a string, and 16 MiB for a script.
-const OPTIONS: [&str; 10] = [
+const OPTIONS: [&str; 12] = [
+    "--string-compression",
+    "no",
     "--client-output-buffer-limit",
     "normal 2mb 0 0",
     "--proto-max-bulk-len",
