@@ -22,6 +22,8 @@
 //! assert_eq!(&plain[..text.len()], text);
 //! ```
 
+#![forbid(unsafe_code)]
+
 mod bits;
 mod codebook;
 mod context;

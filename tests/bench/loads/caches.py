@@ -64,7 +64,7 @@ def eviction(name: str, options: Namespace) -> Figures:
 
 
 def compressible(name: str, options: Namespace) -> Figures:
-    """The limit is corrected once for what the server keeps beside it, so that all have about the same resident memory."""
+    """The limit is corrected once, so that all servers have about the same resident memory."""
     weights = list(itertools.accumulate(rank**-ZIPF_EXPONENT for rank in range(1, KEYS + 1)))
     dice = random.Random(1)
     orders = Orders()

@@ -12,7 +12,7 @@ const FILL: &str = "for n = 1, ARGV[2] do redis.call('SET', ARGV[1] .. n, ('x'):
 
 /// A server that is far above its limit, and has no key with an expiry.
 fn full_server(threads: u64) -> Server {
-    let server = start_on(threads, "--appendonly no");
+    let server = start_on(threads, "--appendonly no --string-compression no");
     add_large_set(&server);
     let mut client = connect(&server);
     ask_ok(&mut client, &["EVAL", "for n = 1, 1000 do redis.call('SETRANGE', 'old:' .. n, 10000, 'x') end", "0"]);
@@ -73,7 +73,10 @@ fn eviction_keeps_up_with_wide_writes_from_many_clients() {
     const MARGIN: u64 = 8 * MEGABYTE;
     let batches: Vec<_> = (0..4000).map(wide_mset).collect();
     with_each_thread_count(|threads| {
-        let server = start_on(threads, &format!("--appendonly no --maxmemory {LIMIT} --maxmemory-policy allkeys-lru"));
+        let server = start_on(
+            threads,
+            &format!("--appendonly no --maxmemory {LIMIT} --maxmemory-policy allkeys-lru --string-compression no"),
+        );
         let mut client = connect(&server);
         let load = Load::start(&server, 100, &batches);
         wait_until("twice the limit is evicted", || {
@@ -94,7 +97,7 @@ fn eviction_keeps_up_with_wide_writes_from_many_clients() {
 fn a_write_that_waits_for_room_evicts_by_the_policy_from_all_shards() {
     let batches = [Batch::of([["EVAL", "for n = 1, 9999 do end", "0"]])];
     with_each_thread_count(|threads| {
-        let server = start_on(threads, "--appendonly no --maxmemory-policy volatile-ttl");
+        let server = start_on(threads, "--appendonly no --maxmemory-policy volatile-ttl --string-compression no");
         let mut client = connect(&server);
         ask_ok(&mut client, &["EVAL", FILL, "0", "lasting:", "2000", "900000"]);
         ask_ok(&mut client, &["EVAL", FILL, "0", "brief:", "40000", "9000"]);

@@ -56,7 +56,8 @@ fn resident_megabytes(site: &Site) -> u64 {
 #[ignore = "needs the release build"]
 fn flushall_gives_memory_back_without_a_purge() {
     let mut site = Site::new("ours");
-    let mut client = site.start("--appendonly no --save --threads 8 --enable-debug-command yes --string-compression no");
+    let mut client =
+        site.start("--appendonly no --save --threads 8 --enable-debug-command yes --string-compression no");
     assert_eq!(ask(&mut client, "PING"), "PONG");
     let empty = resident_megabytes(&site);
     assert_eq!(ask(&mut client, "DEBUG POPULATE 100000 key 2000"), "OK");

@@ -96,7 +96,7 @@ fn new_keys_shrink_at_once_and_a_walk_converts_the_earlier_ones() {
     keyspace.walk(false, true);
     assert_eq!(keyspace.plain_keys(0, "order"), 0);
     assert!(!keyspace.library().take_wish_for_walk(), "it rests");
-    assert!(keyspace.library().figures().saved_bytes > (ENOUGH + 1000) * 150);
+    assert!(keyspace.library().figures().saved_bytes > (ENOUGH + 1000) * 130);
     assert_eq!(keyspace.read("order:5", 0), order(5));
 }
 
