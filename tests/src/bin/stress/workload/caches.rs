@@ -77,8 +77,10 @@ fn check(reader: &mut StressConnection<'_>, writer: &mut StressConnection<'_>, c
         reader.insist("PING")?;
         Ok(is_invalidated(reader, &fence).then_some(()))
     })?;
+    // DEBUG RELOAD empties every cache with one message that names no key.
+    let is_emptied = reader.pushes.iter().any(|push| matches!(&push[..], [_, RespValue::Nil]));
     for key in cached {
-        ensure!(is_invalidated(reader, key), "lost invalidation: {key} changed after it was read");
+        ensure!(is_emptied || is_invalidated(reader, key), "lost invalidation: {key} changed after it was read");
     }
     world.tally.add("invalidations", cached.len());
     Ok(())
