@@ -69,7 +69,8 @@ fn a_slot_moves_with_every_kind_of_key_and_sends_its_clients_away() {
 
 #[test]
 fn a_full_cache_evicts_its_own_keys_for_a_slot_that_arrives() {
-    let cluster = LocalCluster::start_with(2, 2, "maxmemory-policy allkeys-lru");
+    // These values would shrink to almost nothing.
+    let cluster = LocalCluster::start_with(2, 2, "maxmemory-policy allkeys-lru\nstring-compression no");
     let (source, target) = owner_and_other(&cluster);
     for (node, tag, count) in [(source, "b", 20), (target, "a", 200)] {
         let mut client = cluster.client(node);
