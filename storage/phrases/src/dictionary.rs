@@ -6,8 +6,8 @@ use std::ops::Range;
 /// A shorter phrase would hardly save bits, and far more places would need a search.
 pub(crate) const PHRASE_BYTES_MIN: usize = 4;
 pub(crate) const PHRASE_BYTES_MAX: usize = 64;
-/// A decoder copies a phrase in pieces of this length.
-pub(crate) const COPIED_BYTES: usize = 32;
+/// A decoder copies a phrase in one or two pieces of this length.
+pub(crate) const COPIED_BYTES: usize = PHRASE_BYTES_MAX / 2;
 /// Stands for no phrase.
 pub(crate) const NONE: u16 = u16::MAX;
 
@@ -132,16 +132,20 @@ impl Dictionary {
             + size_of_val(&*self.filter)
     }
 
-    /// A phrase's text, with at least [`COPIED_BYTES`] others behind it, and its length.
+    /// All texts, and [`COPIED_BYTES`] more.
     #[inline(always)]
-    pub fn padded(&self, number: u16) -> (&[u8], usize) {
-        let phrase = self.phrases[usize::from(number)];
-        (&self.bytes[phrase.start as usize..], phrase.length.into())
+    pub fn texts(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Where a phrase is in [`Dictionary::texts`].
+    pub fn range_of(&self, number: u16) -> Range<usize> {
+        let Phrase { start, length, .. } = self.phrases[usize::from(number)];
+        start as usize..start as usize + usize::from(length)
     }
 
     pub fn text(&self, number: u16) -> &[u8] {
-        let (padded, length) = self.padded(number);
-        &padded[..length]
+        &self.bytes[self.range_of(number)]
     }
 
     /// False only if no phrase begins with these bytes.

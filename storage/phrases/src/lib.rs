@@ -26,8 +26,11 @@
 
 mod bits;
 mod codebook;
+mod codes;
 mod context;
+mod decoder;
 mod dictionary;
+mod encoder;
 mod huffman;
 mod repeats;
 mod sample;

@@ -2,7 +2,8 @@
 //!
 //! All figures are integers, so a sample gives the same codebook on any machine.
 
-use crate::codebook::{Codebook, Counts, PHRASE, PHRASE_BITS, SUCCESSOR, SYMBOLS, Sequel};
+use crate::codebook::Codebook;
+use crate::codes::{Counts, PHRASE, PHRASE_BITS, SUCCESSOR, SYMBOLS, Sequel};
 use crate::context::{CONTEXTS, Context};
 use crate::dictionary::{Dictionary, NONE, PHRASE_BYTES_MIN};
 use crate::repeats;
