@@ -32,6 +32,7 @@ pub(super) fn rows(list: &Listpack, stride: usize) -> Rows<'_> {
 impl<'a> Iterator for Rows<'a> {
     type Item = HashRow<'a>;
 
+    #[inline]
     fn next(&mut self) -> Option<HashRow<'a>> {
         let (field, value) = (self.items.next()?, self.items.next()?);
         let expires_at = if self.stride == TRIPLE { expiry_of(self.items.next()?) } else { None };

@@ -151,6 +151,13 @@ impl StreamEntry<'_> {
         self.fields
     }
 
+    /// Where the next entry is in its node.
+    fn end(&self) -> usize {
+        let mut iter = self.node.iter_from(self.rest);
+        iter.skip_elements(if self.names.is_some() { self.fields } else { self.fields * 2 } + 1);
+        iter.position()
+    }
+
     /// Names and values in turn.
     pub fn items(&self) -> impl Iterator<Item = Item<'_>> {
         let mut names = self.names.map(|at| self.node.iter_from(at));
@@ -185,23 +192,21 @@ impl<'a> NodeEntries<'a> {
         Self { master, names: head.names.position(), fields: head.fields, front: head.first, back: node.end(), node }
     }
 
-    /// The entry at `at`, and the offset after it.
-    fn read(&self, at: usize) -> (StreamEntry<'a>, usize) {
+    /// The entry at `at`. Its values are not looked at.
+    fn read(&self, at: usize) -> StreamEntry<'a> {
         let mut iter = self.node.iter_from(at);
         let (flags, ms, seq) = (integer(&mut iter), integer(&mut iter), integer(&mut iter));
         let is_same = flags & SAME_FIELDS != 0;
         let fields = if is_same { self.fields } else { count(&mut iter) };
         let id = StreamId::new(self.master.ms.wrapping_add(ms as u64), self.master.seq.wrapping_add(seq as u64));
-        let rest = iter.position();
-        iter.skip_elements(if is_same { fields } else { fields * 2 } + 1);
         let names = is_same.then_some(self.names);
         let node = self.node.clone();
-        (StreamEntry { id, at, is_deleted: flags & DELETED != 0, fields, node, names, rest }, iter.position())
+        StreamEntry { id, at, is_deleted: flags & DELETED != 0, fields, node, names, rest: iter.position() }
     }
 
     /// The last entry that was ever put in, deleted or not.
     pub(super) fn last_ever(&self) -> Option<StreamId> {
-        (self.front < self.back).then(|| self.read(self.start_of(self.back)).0.id)
+        (self.front < self.back).then(|| self.read(self.start_of(self.back)).id)
     }
 
     /// Where the entry begins that ends at `end`.
@@ -218,8 +223,8 @@ impl<'a> Iterator for NodeEntries<'a> {
 
     fn next(&mut self) -> Option<StreamEntry<'a>> {
         while self.front < self.back {
-            let (entry, after) = self.read(self.front);
-            self.front = after;
+            let entry = self.read(self.front);
+            self.front = entry.end();
             if !entry.is_deleted {
                 return Some(entry);
             }
@@ -232,7 +237,7 @@ impl<'a> DoubleEndedIterator for NodeEntries<'a> {
     fn next_back(&mut self) -> Option<StreamEntry<'a>> {
         while self.front < self.back {
             self.back = self.start_of(self.back);
-            let (entry, _) = self.read(self.back);
+            let entry = self.read(self.back);
             if !entry.is_deleted {
                 return Some(entry);
             }

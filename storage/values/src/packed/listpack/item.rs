@@ -74,6 +74,7 @@ impl Item<'_> {
     }
 
     /// Writes the text as a bulk string.
+    #[inline]
     pub fn write_to(&self, reply: &mut Reply) {
         match self {
             Self::Int(number) => reply.bulk_integer(*number),

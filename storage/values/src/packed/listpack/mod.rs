@@ -239,6 +239,7 @@ impl Listpack {
 
     /// The elements from the one at `at` on; `at` may be the end.
     #[must_use]
+    #[inline]
     pub fn iter_from(&self, at: usize) -> ListpackIter<'_> {
         ListpackIter { bytes: self.as_bytes(), front: at, back: self.end() }
     }
@@ -399,7 +400,15 @@ pub struct ListpackIter<'a> {
     back: usize,
 }
 
-impl ListpackIter<'_> {
+impl<'a> ListpackIter<'a> {
+    /// The next element, which is there.
+    #[inline(never)]
+    fn read_any(&mut self) -> Item<'a> {
+        let (item, length) = wire::read(&self.bytes[self.front..]).expect("a position is an element's");
+        self.front += length + wire::backlen_length(length);
+        item
+    }
+
     /// The position of the element that comes next; the end, if none does.
     #[must_use]
     #[inline]
@@ -435,12 +444,12 @@ impl ListpackIter<'_> {
 impl<'a> Iterator for ListpackIter<'a> {
     type Item = Item<'a>;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Item<'a>> {
         (self.front < self.back).then_some(())?;
-        let (item, length) = wire::read(&self.bytes[self.front..]).expect("a position is an element's");
-        self.front += length + wire::backlen_length(length);
-        Some(item)
+        let Some(text) = wire::short_text(&self.bytes[self.front..]) else { return Some(self.read_any()) };
+        self.front += text.len() + 2;
+        Some(Item::Bytes(text))
     }
 
     fn count(mut self) -> usize {

@@ -145,23 +145,30 @@ pub(super) fn length(bytes: &[u8]) -> Option<usize> {
 }
 
 /// The element at the front of `bytes` and its length without its backlen.
-#[inline]
+#[inline(always)]
 pub(super) fn read(bytes: &[u8]) -> Option<(Item<'_>, usize)> {
-    let length = length(bytes)?;
-    let element = bytes.get(..length)?;
-    let item = match *element {
-        [number @ 0..=0x7f] => Item::Int(number.into()),
-        [0x80..=0xbf, ref text @ ..] | [0xe0..=0xef, _, ref text @ ..] | [0xf0, _, _, _, _, ref text @ ..] => {
-            Item::Bytes(text)
-        }
-        [high @ 0xc0..=0xdf, low] => Item::Int(((i16::from_be_bytes([high, low]) << 3) >> 3).into()),
-        [0xf1, a, b] => Item::Int(i16::from_le_bytes([a, b]).into()),
-        [0xf2, a, b, c] => Item::Int((i32::from_le_bytes([0, a, b, c]) >> 8).into()),
-        [0xf3, a, b, c, d] => Item::Int(i32::from_le_bytes([a, b, c, d]).into()),
-        [0xf4, a, b, c, d, e, f, g, h] => Item::Int(i64::from_le_bytes([a, b, c, d, e, f, g, h])),
-        _ => return None,
-    };
-    Some((item, length))
+    let integer = |number: i64, length| Some((Item::Int(number), length));
+    let text =
+        |head_length| length(bytes).and_then(|length| Some((Item::Bytes(bytes.get(head_length..length)?), length)));
+    match *bytes {
+        [number @ 0..=0x7f, ..] => integer(number.into(), 1),
+        [0x80..=0xbf, ..] => text(1),
+        [high @ 0xc0..=0xdf, low, ..] => integer(((i16::from_be_bytes([high, low]) << 3) >> 3).into(), 2),
+        [0xe0..=0xef, ..] => text(2),
+        [0xf0, ..] => text(5),
+        [0xf1, a, b, ..] => integer(i16::from_le_bytes([a, b]).into(), 3),
+        [0xf2, a, b, c, ..] => integer((i32::from_le_bytes([0, a, b, c]) >> 8).into(), 4),
+        [0xf3, a, b, c, d, ..] => integer(i32::from_le_bytes([a, b, c, d]).into(), 5),
+        [0xf4, a, b, c, d, e, f, g, h, ..] => integer(i64::from_le_bytes([a, b, c, d, e, f, g, h]), 9),
+        _ => None,
+    }
+}
+
+/// The text at the front of `bytes`, if its head and its backlen take one byte each. Most elements are such texts.
+#[inline(always)]
+pub(super) fn short_text(bytes: &[u8]) -> Option<&[u8]> {
+    let [head @ 0x80..=0xbf, rest @ ..] = bytes else { return None };
+    rest.get(..usize::from(head & 0x3f))
 }
 
 /// The length, backlen included, of the element at the front of `bytes`, if it is whole and its backlen is one correct byte.
