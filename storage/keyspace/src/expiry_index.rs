@@ -6,6 +6,7 @@
 //!
 //! Several keys may have equal items. Each key has its own, and equal items are always in one chunk.
 
+use simurgh_processor::prefetch::prefetch_slice;
 use simurgh_protocol::knobs::Knob;
 use simurgh_values::primitives::key_hash::BucketKey;
 use std::collections::BTreeMap;
@@ -116,6 +117,11 @@ fn insert_sorted(chunk: &mut Vec<ExpiryItem>, item: ExpiryItem) {
         // Many databases have only one or two keys that expire.
         chunk.reserve_exact(chunk.len().clamp(2, GROWTH_ITEMS));
     }
+    if chunk.last().is_none_or(|last| *last <= item) {
+        return chunk.push(item);
+    }
+    // The search would wait for one line after the other, and the move needs the later ones anyway.
+    prefetch_slice(chunk);
     chunk.insert(chunk.partition_point(|other| *other <= item), item);
 }
 
