@@ -116,10 +116,11 @@ fn report_exhaustion() {
 static MALLOC_CONF: Option<&'static c_char> = Some(CONF_START);
 
 /// On macOS jemalloc would complain that there are no huge pages. With `cache_oblivious`, each allocation from 16 KiB on would take a page more.
+/// Only the cores cache larger allocations, because nothing empties the caches of the other threads.
 const CONF: &CStr = if IS_LINUX {
-    c"thp:always,metadata_thp:auto,narenas:2,cache_oblivious:false"
+    c"thp:always,metadata_thp:auto,narenas:2,cache_oblivious:false,tcache_max:4096"
 } else {
-    c"narenas:2,cache_oblivious:false"
+    c"narenas:2,cache_oblivious:false,tcache_max:4096"
 };
 // SAFETY: a C string has at least its NUL byte.
 const CONF_START: &c_char = unsafe { &*CONF.as_ptr() };

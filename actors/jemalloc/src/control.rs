@@ -7,6 +7,11 @@ use std::ffi::{CStr, c_char, c_void};
 use std::io;
 use std::ptr::null_mut;
 
+/// The largest allocation in the cache of a core.
+const CORE_CACHED_BYTES_MAX: usize = 32 << 10;
+
+/// Gives a core its arena, and a cache for larger allocations too.
+///
 /// The first two cores use the arenas that exist from the start. If jemalloc refuses a further one, the thread keeps the arena that it has.
 pub fn use_arena(core: usize) {
     let mut arena = core as u32;
@@ -19,6 +24,8 @@ pub fn use_arena(core: usize) {
             let _ = write(c"thread.arena", arena);
         }
     }
+    // SAFETY: this control has the type `size_t`.
+    let _ = unsafe { write(c"thread.tcache.max", CORE_CACHED_BYTES_MAX) };
 }
 
 /// Gives the calling thread an arena that exists. Returns the one that it had.
