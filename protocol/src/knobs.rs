@@ -116,7 +116,7 @@ knobs! {
     DocumentBatch = 1..=4,
     /// Rounds after which a migration raises its fence in any case.
     CatchUpRounds = 1..=2,
-    /// Uses of a shrunk key of which one makes it plain.
+    /// Uses of shrunk keys of which one is drawn. A key that is drawn twice becomes plain.
     WarmingUses = 1..=4,
 }
 

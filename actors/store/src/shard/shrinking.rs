@@ -35,7 +35,14 @@ pub async fn learn(shards: Arc<ShardMailbox>) {
         let lesson = std::future::poll_fn(|task| library.poll_lesson(task.waker())).await;
         // A lesson takes some megabytes for a moment, which must not evict keys or refuse writes.
         let _transient = shards.context.memory.transient.add_copy();
-        library.install(blocking::run(|| lesson.learn()).await);
+        let allocator = shards.context.memory.allocator;
+        let learn = move || {
+            let learned = lesson.learn();
+            // Nothing else empties the cache of such a thread.
+            allocator.inspect(|allocator| (allocator.empty_thread_cache)());
+            learned
+        };
+        library.install(blocking::run(learn).await);
     }
 }
 
@@ -73,7 +80,7 @@ impl ShrinkTimer {
         let changes = cx.stats.changes.get();
         let has_changed = changes.wrapping_sub(self.walked_changes) >= self.walks.keys.load(Relaxed).max(CHANGES_MIN);
         let is_whole = now_ns >= self.walks.pause_end_ns.load(Relaxed)
-            && (library.take_wish_for_walk() || (is_cooling && has_changed && library.has_tables()));
+            && (library.take_wish_for_walk() || (is_cooling && has_changed && library.has_busy_kinds()));
         if is_cooling {
             self.cooled_ns = now_ns;
             library.tidy();

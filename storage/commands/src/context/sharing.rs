@@ -46,7 +46,7 @@ impl Context<'_> {
         let is_due = entry.and_then(|entry| entry.expires_at()).is_some_and(|at| at <= self.now_ms);
         planted!(SharedReadOfExpired, let is_due = false);
         let is_shrunk_read = entry.is_some_and(StoredRef::is_shrunk) && traces.access;
-        if is_due || (is_shrunk_read && shard.database(self.database).note_shared_use()) {
+        if is_due || (is_shrunk_read && shard.database(self.database).note_shared_use(key.hash)) {
             repeat_unshared(self.effects);
             return (None, self.reply, &mut self.copy);
         }

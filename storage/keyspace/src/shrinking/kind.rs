@@ -15,6 +15,8 @@ use std::sync::atomic::Ordering::Relaxed;
 /// A longer text before the first separator is no prefix, but a part of the name.
 const PREFIX_BYTES_MAX: usize = 64;
 
+/// A kind that is only counted sees one key in so many.
+const COUNTED_SHARE: usize = 16;
 /// A kind is sampled after so many bytes. With much less, the table would take what it saves.
 const FIRST_WAIT_BYTES: usize = 192 << 10;
 /// A table that does well is compared with a new one after so many bytes, and then less and less often.
@@ -30,6 +32,8 @@ const SAMPLE_RECORDS_MAX: usize = 4096;
 const RECORD_BYTES_MAX: usize = 2048;
 /// A table is judged by what it has saved of so many bytes.
 const TRIAL_BYTES: usize = 128 << 10;
+/// The most tables that a kind with nodes keeps in use beside its latest.
+const FORMER_TABLES_MAX: usize = 4;
 /// A sample is given up after so many tidyings. It holds copies of data that may have been deleted.
 const SAMPLE_AGE_MAX: u8 = 6;
 /// A table that nothing uses goes after so many tidyings. A new one needs time to get its first keys.
@@ -53,6 +57,18 @@ pub(super) struct Offer<'a> {
     pub is_new: bool,
 }
 
+impl Offer<'_> {
+    fn is_node(&self) -> bool {
+        self.key.is_empty()
+    }
+}
+
+/// Whether this is one of the keys or nodes that stand for the others. The bits decide no key's place.
+#[inline]
+pub(super) fn is_counted(identity: u64) -> bool {
+    ((identity >> 24) as usize).is_multiple_of(COUNTED_SHARE)
+}
+
 enum Stage {
     Waiting { bytes_left: usize },
     Sampling { sample: Sample, taken: BTreeSet<u64>, age: u8 },
@@ -66,6 +82,8 @@ struct Trial {
     ever_saved_before: u64,
     /// The most that it has saved in a trial, in 256ths.
     best_share: usize,
+    /// It has called for a lesson, and waits for that.
+    has_failed: bool,
 }
 
 pub(super) struct Kind {
@@ -74,6 +92,9 @@ pub(super) struct Kind {
     pub serial: u64,
     pub shape: Shape,
     pub table: Option<Arc<Table>>,
+    /// A load brings one list or stream after the other, and they may differ. So a node gets whichever table suits it, from these too.
+    former_tables: Vec<Arc<Table>>,
+    has_nodes: bool,
     stage: Stage,
     trial: Trial,
     /// Tables that were made in a row, and then rejected, given up or replaced early.
@@ -84,8 +105,28 @@ pub(super) struct Kind {
 
 impl Kind {
     pub fn new(id: u64, serial: u64, shape: Shape) -> Self {
-        let stage = Stage::Waiting { bytes_left: FIRST_WAIT_BYTES };
-        Self { id, serial, shape, table: None, stage, trial: Trial::default(), setbacks: 0, reviews: 0, unused_age: 0 }
+        Self {
+            id,
+            serial,
+            shape,
+            table: None,
+            former_tables: Vec::new(),
+            has_nodes: false,
+            stage: Stage::Waiting { bytes_left: FIRST_WAIT_BYTES },
+            trial: Trial::default(),
+            setbacks: 0,
+            reviews: 0,
+            unused_age: 0,
+        }
+    }
+
+    /// The tables that a node may get, the latest first.
+    pub fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.table.iter().chain(&self.former_tables)
+    }
+
+    fn has_had_no_lesson(&self) -> bool {
+        self.table.is_none() && self.setbacks == 0
     }
 
     pub fn is_sampling(&self) -> bool {
@@ -100,18 +141,20 @@ impl Kind {
     /// How many bytes it lacks for its first sample, unless it is past that.
     pub fn lacking_bytes(&self) -> Option<usize> {
         let Stage::Waiting { bytes_left } = self.stage else { return None };
-        (self.table.is_none() && self.setbacks == 0).then_some(bytes_left)
+        self.has_had_no_lesson().then_some(bytes_left)
     }
 
-    /// Counts an offer that stands for `weight` like it. Returns whether a sample is due.
-    pub fn count(&mut self, offer: &Offer<'_>, weight: usize, saving: Saving) -> bool {
-        let bytes = (offer.key.len() + offer.text.len()) * weight;
-        if offer.is_new && saving == Saving::Worthwhile {
-            self.try_table(bytes);
+    /// Counts an offer. Returns whether a sample is due.
+    pub fn count(&mut self, offer: &Offer<'_>, saving: Saving) -> bool {
+        let bytes = (offer.key.len() + offer.text.len()) * if self.is_busy() { 1 } else { COUNTED_SHARE };
+        self.has_nodes |= offer.is_node();
+        if offer.is_new && saving != Saving::Any {
+            self.try_table(bytes, offer.is_node());
         }
-        let Stage::Waiting { bytes_left } = &mut self.stage else { return false };
         // Otherwise each walk would bring the next lesson nearer, and that would call for a walk.
-        if offer.is_new || (self.table.is_none() && self.setbacks == 0) {
+        let counts = offer.is_new || self.has_had_no_lesson();
+        let Stage::Waiting { bytes_left } = &mut self.stage else { return false };
+        if counts {
             *bytes_left = bytes_left.saturating_sub(bytes);
         }
         *bytes_left == 0 || (saving == Saving::Any && self.reviews < 3)
@@ -125,10 +168,12 @@ impl Kind {
     pub fn sample(&mut self, offer: &Offer<'_>, saving: Saving) -> Option<Lesson> {
         let bytes_max = if self.table.is_some() && self.setbacks == 0 { REVIEW_SAMPLE_BYTES } else { SAMPLE_BYTES };
         let Stage::Sampling { sample, taken, .. } = &mut self.stage else { return None };
-        if !taken.insert(offer.identity) {
+        // Nodes in a row are of one collection. If there are more sorts than tables, a sample must span many.
+        let is_skipped = offer.is_node() && self.setbacks as usize > FORMER_TABLES_MAX && !is_counted(offer.identity);
+        if is_skipped || !taken.insert(offer.identity) {
             return None;
         }
-        if offer.key.is_empty() {
+        if offer.is_node() {
             // A node has many elements, so its parts count as different records.
             for part in offer.text.chunks(RECORD_BYTES_MAX / 2) {
                 sample.add(&[part]);
@@ -139,7 +184,7 @@ impl Kind {
             sample.add(&[offer.key, parts.into_iter().nth(drawn).unwrap_or_default()]);
         }
         let records_max = match saving {
-            Saving::Worthwhile => SAMPLE_RECORDS_MAX,
+            Saving::Worthwhile | Saving::Large => SAMPLE_RECORDS_MAX,
             Saving::Any => 16_usize.saturating_pow(self.reviews).min(SAMPLE_RECORDS_MAX),
         };
         (sample.text_bytes() >= bytes_max || sample.records() >= records_max).then(|| self.end_sample(saving))?
@@ -152,16 +197,19 @@ impl Kind {
             serial: self.serial,
             shape: self.shape,
             sample,
-            rival: self.table.clone(),
+            rivals: self.tables().cloned().collect(),
             saving,
         })
     }
 
     /// Takes the result of its lesson.
     pub fn learn(&mut self, learned: Learned) {
-        if let Some(table) = learned.table {
-            self.retire_table();
-            self.table = Some(table);
+        self.trial = Trial::default();
+        if let Some(former) = learned.table.and_then(|table| self.table.replace(table)) {
+            former.is_retired.store(true, Relaxed);
+            self.former_tables.insert(0, former);
+            self.former_tables.truncate(if self.has_nodes { FORMER_TABLES_MAX } else { 0 });
+            self.unused_age = 0;
         }
         if self.table.is_none() {
             return self.set_back();
@@ -169,56 +217,69 @@ impl Kind {
         let bytes_left = REVIEW_WAIT_BYTES << self.reviews.min((WAIT_BYTES_MAX / REVIEW_WAIT_BYTES).ilog2());
         self.stage = Stage::Waiting { bytes_left };
         self.reviews = self.reviews.saturating_add(1);
-        self.trial.best_share = 0;
     }
 
     fn retire_table(&mut self) {
         if let Some(table) = self.table.take() {
             table.is_retired.store(true, Relaxed);
         }
+        self.former_tables.clear();
         self.trial = Trial::default();
         self.unused_age = 0;
     }
 
     /// The next lesson comes soon, but later with each setback. So data that keeps changing costs little.
     fn set_back(&mut self) {
-        let wait = FIRST_WAIT_BYTES.saturating_mul(8_usize.saturating_pow(self.setbacks + 1)).min(WAIT_BYTES_MAX);
+        // Each new sort of collection in a load is a setback.
+        let doublings = if self.has_nodes { self.setbacks } else { 3 * (self.setbacks + 1) };
+        let wait = FIRST_WAIT_BYTES.saturating_mul(2_usize.saturating_pow(doublings)).min(WAIT_BYTES_MAX);
         self.setbacks = self.setbacks.saturating_add(1).min(16);
         let bytes_left = if let Stage::Waiting { bytes_left } = self.stage { bytes_left } else { wait };
         self.stage = Stage::Waiting { bytes_left: if self.table.is_some() { bytes_left.min(wait) } else { wait } };
     }
 
+    /// The bytes that its tables have ever saved. Only differences have a meaning.
+    fn ever_saved_bytes(&self) -> u64 {
+        self.tables().map(|table| table.ever_saved_bytes()).fold(0, u64::wrapping_add)
+    }
+
     /// Notes bytes that the table is about to be tried on, and judges it now and then.
-    fn try_table(&mut self, bytes: usize) {
-        let Some(table) = self.table.as_ref().filter(|_| matches!(self.stage, Stage::Waiting { .. })) else { return };
+    fn try_table(&mut self, bytes: usize, is_node: bool) {
+        if self.table.is_none() || !matches!(self.stage, Stage::Waiting { .. }) {
+            return;
+        }
         if self.trial.offered_bytes == 0 {
-            self.trial.ever_saved_before = table.ever_saved_bytes();
+            self.trial.ever_saved_before = self.ever_saved_bytes();
         }
         if self.trial.offered_bytes < TRIAL_BYTES {
             self.trial.offered_bytes += bytes;
             return;
         }
-        let saved = table.ever_saved_bytes().wrapping_sub(self.trial.ever_saved_before).cast_signed().max(0) as usize;
+        let saved = self.ever_saved_bytes().wrapping_sub(self.trial.ever_saved_before).cast_signed().max(0) as usize;
         let offered = std::mem::take(&mut self.trial.offered_bytes);
         // A walk saves too, and then a trial says nothing.
         let Some(share) = Some(saved * 256 / offered).filter(|share| *share < 256) else { return };
-        if share < 256 / 16 {
+        let is_useless = share < 256 / 16;
+        // The next collection may suit the table again.
+        if is_useless && !is_node {
             self.retire_table();
             self.set_back();
-        } else if share < self.trial.best_share * 2 / 3 {
-            self.trial.best_share = 0;
-            self.set_back();
+        } else if is_useless || share < self.trial.best_share * 2 / 3 {
+            if !std::mem::replace(&mut self.trial.has_failed, true) {
+                self.set_back();
+            }
         } else {
             self.trial.best_share = self.trial.best_share.max(share);
-            if matches!(self.stage, Stage::Waiting { bytes_left: ..TRIAL_BYTES }) && self.table_has_lasted() {
+            if matches!(self.stage, Stage::Waiting { bytes_left: ..TRIAL_BYTES })
+                && self.table_has_saved(REVIEW_WAIT_BYTES as u64 / 4)
+            {
                 self.setbacks = 0;
             }
         }
     }
 
-    /// Whether the wait that is ending was not cut short by a setback.
-    fn table_has_lasted(&self) -> bool {
-        self.table.as_ref().is_some_and(|table| table.ever_saved_bytes() >= REVIEW_WAIT_BYTES as u64 / 4)
+    fn table_has_saved(&self, bytes: u64) -> bool {
+        self.table.as_ref().is_some_and(|table| table.ever_saved_bytes() >= bytes)
     }
 
     /// Ends a sample that is too old. Returns its lesson if there is enough to learn from.
@@ -238,12 +299,15 @@ impl Kind {
 
     /// Whether all that its table has shrunk is gone, and has been for a while.
     pub fn has_ended(&mut self) -> bool {
+        if self.former_tables.extract_if(.., |table| Arc::strong_count(table) == 1).count() > 0 {
+            self.trial.offered_bytes = 0;
+        }
         let is_unused = self.table.as_ref().is_some_and(|table| Arc::strong_count(table) == 1);
         self.unused_age = if is_unused { self.unused_age.saturating_add(1) } else { 0 };
         if self.unused_age < UNUSED_AGE_MAX {
             return false;
         }
-        let has_served = self.table.as_ref().is_some_and(|table| table.ever_saved_bytes() != 0);
+        let has_served = self.table_has_saved(1);
         // The keys may still be there. A new kind would learn the same table from them, again and again.
         if !has_served && matches!(self.stage, Stage::Waiting { .. }) {
             self.retire_table();

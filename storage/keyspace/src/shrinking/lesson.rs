@@ -13,8 +13,8 @@ pub struct Lesson {
     pub(super) serial: u64,
     pub(super) shape: Shape,
     pub(super) sample: Sample,
-    /// The kind's present table.
-    pub(super) rival: Option<Arc<Table>>,
+    /// The kind's present tables.
+    pub(super) rivals: Vec<Arc<Table>>,
     pub(super) saving: Saving,
 }
 
@@ -31,19 +31,15 @@ impl Lesson {
     #[must_use]
     pub fn learn(self) -> Learned {
         let codebook = Codebook::learn(&self.sample);
-        let before = self.coded_bytes(self.rival.as_ref().map(|rival| &rival.codebook));
-        let is_better = self.coded_bytes(Some(&codebook)) <= self.saving.bytes_max(before);
+        let before = self.coded_bytes(&Vec::from_iter(self.rivals.iter().map(|rival| &rival.codebook)));
+        let is_better = self.coded_bytes(&[&codebook]) <= self.saving.bytes_max(before);
         let table = is_better.then(|| Table::new(codebook, self.shape)).flatten();
         Learned { kind: self.kind, serial: self.serial, table }
     }
 
-    fn coded_bytes(&self, codebook: Option<&Codebook>) -> usize {
-        let mut coded = Vec::new();
-        let length_of = |text: &[u8]| {
-            coded.clear();
-            let is_shorter = codebook.is_some_and(|codebook| codebook.encode(text, text.len(), &mut coded));
-            if is_shorter { coded.len() } else { text.len() }
-        };
+    /// What the sample takes if each text gets the best of these codebooks.
+    fn coded_bytes(&self, codebooks: &[&Codebook]) -> usize {
+        let length_of = |text: &[u8]| codebooks.iter().map(|it| it.coded_length(text)).min().unwrap_or(text.len());
         self.sample.texts().step_by(JUDGED_STEP).map(length_of).sum()
     }
 }

@@ -1,26 +1,24 @@
-//! The kinds of a node, which all its shards share. The locks are taken in this order: `learning`, `claiming`, a slot, `desk`.
+//! The kinds of a node, which all its shards share. The locks are taken in this order: `claiming`, a slot, and then `tables` or the desk's queue.
 
-use super::kind::{Kind, Offer, prefix_of};
+use super::desk::Desk;
+use super::kind::{Kind, Offer, is_counted, prefix_of};
 use super::lesson::{Learned, Lesson};
+use super::lock;
+use super::recent_uses::RecentUses;
 use simurgh_protocol::config::Shrinking;
 use simurgh_values::primitives::key_hash::KeyHasher;
 use simurgh_values::shrinking::{Saving, Shape, Table};
-use std::collections::VecDeque;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::task::{Poll, Waker};
 
 /// The most kinds. Where there are more, the large ones win.
 const SLOTS: usize = 1024;
 /// A kind has one of so many neighbouring slots.
 const WAYS: usize = 4;
-/// The most samples that are being taken or wait to be learned.
-const SAMPLES_MAX: usize = 8;
 /// Nothing is counted in a smaller database, so it pays nothing.
 pub(super) const DATABASE_BYTES_MIN: usize = 512 << 10;
-/// A kind that is only counted sees one key in so many.
-const COUNTED_SHARE: usize = 16;
 
 /// Names a kind.
 #[derive(Clone, Copy)]
@@ -39,14 +37,13 @@ struct Slot {
     kind: Mutex<Option<Box<Kind>>>,
 }
 
-#[derive(Default)]
-struct Desk {
-    lessons: VecDeque<Lesson>,
-    learner: Option<Waker>,
-    /// While there are loaders, they learn in the place of the learner.
-    loaders: usize,
-    /// Also those that only old values still use.
-    tables: Vec<Weak<Table>>,
+impl Slot {
+    /// Renews the copy, after a change of its kind.
+    fn publish(&self, kind: &Kind) {
+        if self.is_busy.load(Relaxed) != kind.is_busy() {
+            self.is_busy.store(kind.is_busy(), Relaxed);
+        }
+    }
 }
 
 /// What shrinking has done.
@@ -68,28 +65,23 @@ pub struct Library {
     slots: OnceLock<Box<[Slot]>>,
     /// The number of kinds that there ever were.
     claiming: Mutex<u64>,
-    samples: AtomicUsize,
-    /// The lessons whose results are not installed yet.
-    lessons: AtomicUsize,
-    /// A loader holds this while it learns, so that the others wait for the table.
-    learning: Mutex<()>,
+    desk: Desk,
+    /// Also those that only old values still use.
+    tables: Mutex<Vec<Weak<Table>>>,
     has_tables: AtomicBool,
     wants_walk: AtomicBool,
+    /// A kind has begun a sample or got a table. If that has ended by the time of the walk, there is none.
+    kind_wants_walk: AtomicBool,
+    pub(super) recent_uses: RecentUses,
     /// What keys in heavy use take beyond their shrunk forms, and the most that they may.
     pub(super) warm_bytes: AtomicUsize,
     pub(super) warm_bytes_max: AtomicUsize,
-    desk: Mutex<Desk>,
 }
 
 impl std::fmt::Debug for Library {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Library(..)")
     }
-}
-
-/// A panic stops the node, and until then no state here can make a reply wrong.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Library {
@@ -103,14 +95,14 @@ impl Library {
             is_eager: false.into(),
             slots: OnceLock::new(),
             claiming: Mutex::default(),
-            samples: 0.into(),
-            lessons: 0.into(),
-            learning: Mutex::default(),
+            desk: Desk::default(),
+            tables: Mutex::default(),
             has_tables: false.into(),
             wants_walk: false.into(),
+            kind_wants_walk: false.into(),
+            recent_uses: RecentUses::default(),
             warm_bytes: 0.into(),
             warm_bytes_max: 0.into(),
-            desk: Mutex::default(),
         }
     }
 
@@ -140,12 +132,18 @@ impl Library {
         self.warm_bytes.load(Relaxed)
     }
 
+    /// Whether large databases shrink their keys.
+    #[must_use]
+    #[inline]
+    pub fn is_on(&self) -> bool {
+        self.part_bytes_min.load(Relaxed) != usize::MAX
+    }
+
     /// Whether a part of a database with so many bytes shrinks its keys.
     #[inline]
     pub(super) fn is_on_for(&self, part_bytes: usize) -> bool {
-        let bytes_min = self.part_bytes_min.load(Relaxed);
         // A database may be small only because it has shrunk.
-        part_bytes >= bytes_min || (self.has_tables() && bytes_min != usize::MAX)
+        part_bytes >= self.part_bytes_min.load(Relaxed) || (self.has_tables() && self.is_on())
     }
 
     #[inline]
@@ -173,7 +171,13 @@ impl Library {
 
     /// Whether a walk over all keys was asked for since the last call.
     pub fn take_wish_for_walk(&self) -> bool {
-        self.wants_walk.swap(false, Relaxed)
+        self.wants_walk.swap(false, Relaxed) | (self.kind_wants_walk.swap(false, Acquire) && self.has_busy_kinds())
+    }
+
+    /// Whether a kind has a table or takes a sample. Otherwise a walk can shrink nothing.
+    #[must_use]
+    pub fn has_busy_kinds(&self) -> bool {
+        self.used_slots().any(|slot| slot.is_busy.load(Relaxed))
     }
 
     pub(super) fn hasher(&self) -> &KeyHasher {
@@ -200,43 +204,40 @@ impl Library {
     /// Whether the key or node with this hash should be offered.
     #[inline]
     pub(super) fn wants(&self, name: KindName, identity: u64) -> bool {
-        is_counted(identity)
-            || self.slot_of(name.id).is_some_and(|slot| slot.is_busy.load(Relaxed))
-            || self.is_eager.load(Relaxed)
+        self.is_counted(identity) || self.slot_of(name.id).is_some_and(|slot| slot.is_busy.load(Relaxed))
     }
 
-    /// Shows a kind something that could be shrunk. Returns the table for that, if there is one.
-    pub(super) fn offer(&self, name: KindName, offer: &Offer<'_>) -> Option<Arc<Table>> {
-        if !self.wants(name, offer.identity) {
-            return None;
-        }
-        let slot = self.slot_of(name.id).or_else(|| self.claim(name))?;
+    #[inline]
+    fn is_counted(&self, identity: u64) -> bool {
+        is_counted(identity) || self.is_eager.load(Relaxed)
+    }
+
+    /// Shows a kind something that could be shrunk. Then calls `take` for the kind, if there is one.
+    pub(super) fn offer<R>(&self, name: KindName, offer: &Offer<'_>, take: impl FnOnce(&Kind) -> R) -> Option<R> {
+        let slot = self.slot_of(name.id).or_else(|| self.is_counted(offer.identity).then(|| self.claim(name))?)?;
         let mut held = lock(&slot.kind);
         let kind =
             held.as_mut().filter(|kind| kind.id == name.id && kind.shape.type_name() == name.shape.type_name())?;
-        let saving = self.saving();
-        let weight = if kind.is_busy() { 1 } else { COUNTED_SHARE };
-        if kind.count(offer, weight, saving) && self.takes_sample(saving) {
-            kind.begin_sample();
-            // New keys may be too few to fill it.
-            if kind.table.is_none() {
-                self.ask_for_walk();
-            }
+        if kind.is_busy() || self.is_counted(offer.identity) {
+            self.show(slot, kind, offer);
         }
-        if let Some(lesson) = kind.sample(offer, saving) {
-            self.queue(lesson);
-        }
-        if slot.is_busy.load(Relaxed) != kind.is_busy() {
-            slot.is_busy.store(kind.is_busy(), Relaxed);
-        }
-        kind.table.clone()
+        Some(take(kind))
     }
 
-    fn takes_sample(&self, saving: Saving) -> bool {
-        // During a load nothing ends the samples of small kinds, and they must not keep a large kind from learning.
-        let is_unlimited = saving == Saving::Any || lock(&self.desk).loaders > 0;
-        let has_room = |samples| (samples < SAMPLES_MAX || is_unlimited).then_some(samples + 1);
-        self.samples.try_update(Relaxed, Relaxed, has_room).is_ok()
+    fn show(&self, slot: &Slot, kind: &mut Kind, offer: &Offer<'_>) {
+        let saving = self.saving();
+        let begins_sample = kind.count(offer, saving) && self.desk.admit_sample(saving == Saving::Any);
+        if begins_sample {
+            kind.begin_sample();
+        }
+        if let Some(lesson) = kind.sample(offer, saving) {
+            self.desk.add_lesson(lesson);
+        }
+        slot.publish(kind);
+        // New keys may be too few to fill the sample.
+        if begins_sample && kind.table.is_none() {
+            self.kind_wants_walk.store(true, Release);
+        }
     }
 
     /// Gives a new kind a slot: a free one, or that of the kind which is furthest from its first sample.
@@ -262,7 +263,7 @@ impl Library {
 
     fn free(&self, slot: &Slot, held: &mut Option<Box<Kind>>) {
         if held.take().is_some_and(|kind| kind.is_sampling()) {
-            self.samples.fetch_sub(1, Relaxed);
+            self.desk.drop_sample();
         }
         slot.id.store(0, Relaxed);
         slot.is_busy.store(false, Relaxed);
@@ -286,56 +287,37 @@ impl Library {
             let Some(kind) = &mut *held else { continue };
             let was_sampling = kind.is_sampling();
             match kind.tidy_sample(self.saving()) {
-                Some(lesson) => self.queue(lesson),
-                None if was_sampling && !kind.is_sampling() => _ = self.samples.fetch_sub(1, Relaxed),
+                Some(lesson) => self.desk.add_lesson(lesson),
+                None if was_sampling && !kind.is_sampling() => self.desk.drop_sample(),
                 None => {}
             }
             let has_ended = kind.has_ended();
-            slot.is_busy.store(kind.is_busy(), Relaxed);
+            slot.publish(kind);
             if has_ended {
                 self.free(slot, &mut held);
             }
         }
-        let mut desk = lock(&self.desk);
-        desk.tables.retain(|table| table.strong_count() > 0);
-        self.has_tables.store(!desk.tables.is_empty(), Relaxed);
-    }
-
-    fn queue(&self, lesson: Lesson) {
-        let mut desk = lock(&self.desk);
-        desk.lessons.push_back(lesson);
-        self.lessons.fetch_add(1, Relaxed);
-        wake_learner(desk);
+        self.recent_uses.clear();
+        let mut tables = lock(&self.tables);
+        tables.retain(|table| table.strong_count() > 0);
+        self.has_tables.store(!tables.is_empty(), Relaxed);
     }
 
     /// The next lesson. If there is none yet, `learner` is woken when one comes.
     pub fn poll_lesson(&self, learner: &Waker) -> Poll<Lesson> {
-        let mut desk = lock(&self.desk);
-        desk.learner = Some(learner.clone());
-        if desk.loaders > 0 {
-            return Poll::Pending;
-        }
-        desk.lessons.pop_front().map_or(Poll::Pending, Poll::Ready)
+        self.desk.poll_lesson(learner)
     }
 
     /// Learns all that is due in the calling thread, which has a [`Loading`].
     #[inline]
     pub fn learn_now(&self) {
-        if self.lessons.load(Relaxed) == 0 {
-            return;
-        }
-        let _alone = lock(&self.learning);
-        loop {
-            let Some(lesson) = lock(&self.desk).lessons.pop_front() else { return };
-            self.install(lesson.learn());
-        }
+        self.desk.take_lessons(|lesson| self.install(lesson.learn()));
     }
 
     /// Gives a kind the result of its lesson, unless the kind has ended meanwhile.
     pub fn install(&self, learned: Learned) {
         self.give_table(learned);
-        self.samples.fetch_sub(1, Relaxed);
-        self.lessons.fetch_sub(1, Relaxed);
+        self.desk.end_lesson();
     }
 
     fn give_table(&self, learned: Learned) {
@@ -343,19 +325,20 @@ impl Library {
         let mut held = lock(&slot.kind);
         let Some(kind) = held.as_mut().filter(|kind| kind.serial == learned.serial) else { return };
         if let Some(table) = &learned.table {
-            let mut desk = lock(&self.desk);
-            desk.tables.push(Arc::downgrade(table));
+            let mut tables = lock(&self.tables);
+            tables.push(Arc::downgrade(table));
             self.has_tables.store(true, Relaxed);
-            self.ask_for_walk();
         }
+        let has_new_table = learned.table.is_some();
         kind.learn(learned);
-        slot.is_busy.store(kind.is_busy(), Relaxed);
+        slot.publish(kind);
+        self.kind_wants_walk.fetch_or(has_new_table, Release);
     }
 
     /// The tables that are alive.
     #[must_use]
     pub fn tables(&self) -> Vec<Arc<Table>> {
-        lock(&self.desk).tables.iter().filter_map(Weak::upgrade).collect()
+        lock(&self.tables).iter().filter_map(Weak::upgrade).collect()
     }
 
     #[must_use]
@@ -369,35 +352,19 @@ impl Library {
     }
 }
 
-fn wake_learner(mut desk: MutexGuard<'_, Desk>) {
-    let learner = desk.learner.take();
-    drop(desk);
-    if let Some(learner) = learner {
-        learner.wake();
-    }
-}
-
 /// A loader's promise to call [`Library::learn_now`] often. It would outrun the learner, and need the memory of the plain data.
 pub struct Loading(Arc<Library>);
 
 impl Loading {
     #[must_use]
     pub fn begin(library: &Arc<Library>) -> Self {
-        lock(&library.desk).loaders += 1;
+        library.desk.add_loader();
         Self(library.clone())
     }
 }
 
 impl Drop for Loading {
     fn drop(&mut self) {
-        let mut desk = lock(&self.0.desk);
-        desk.loaders -= 1;
-        wake_learner(desk);
+        self.0.desk.remove_loader();
     }
-}
-
-/// Whether this is one of the keys that stand for the others. The bits decide no key's place.
-#[inline]
-fn is_counted(identity: u64) -> bool {
-    ((identity >> 24) as usize).is_multiple_of(COUNTED_SHARE)
 }

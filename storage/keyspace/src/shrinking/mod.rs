@@ -4,16 +4,20 @@
 //! | --- | --- |
 //! | `kind` | when the keys of one database, type and prefix are sampled, and which table they get |
 //! | `lesson` | whether a new table is better than the old one |
+//! | `desk` | who learns a lesson, and how many samples there may be |
 //! | `library` | which kinds a node knows, for all its shards |
 //! | `part` | when a key shrinks, and which keys stay plain |
+//! | `recent_uses` | whether a key is used again and again |
 //! | `walk` | the steps in the background: keys that are no longer in heavy use, and keys that came before their table |
 //!
 //! `storage/values/src/shrinking` has the shrunk forms, and `storage/phrases` the codec. With a storage engine nothing shrinks.
 
+mod desk;
 mod kind;
 mod lesson;
 mod library;
 mod part;
+mod recent_uses;
 #[cfg(test)]
 mod tests;
 mod walk;
@@ -22,3 +26,10 @@ pub use lesson::{Learned, Lesson};
 pub use library::{Library, LibraryFigures, Loading};
 pub(crate) use part::Shrinker;
 pub use walk::{ShrinkCursor, ShrinkWork};
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// A panic stops the node, and until then no state here can make a reply wrong.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

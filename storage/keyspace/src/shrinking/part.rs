@@ -3,8 +3,8 @@
 //! A key that is new, or that a command has expanded, is *pending*. It shrinks when the next key of this part becomes pending. So several
 //! commands in a row on one key cost one coding, and the memory of the plain form is used again at once.
 //!
-//! Now and then a use of a shrunk key makes it *warm*: plain, for as long as it is in use. Keys in heavy use thus soon cost nothing, and
-//! no key needs a counter.
+//! Some uses of shrunk keys are drawn by lot. A key that is drawn twice in a short time becomes *warm*: plain, for as long as it is in
+//! use. Keys in heavy use thus soon cost nothing, and no key needs a counter.
 
 use super::kind::Offer;
 use super::library::{DATABASE_BYTES_MIN, Library};
@@ -20,8 +20,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// One use in so many makes a shrunk key warm. Reads of cold keys then cost a tenth more.
-const WARMING_USES: u32 = 32;
+/// One use of a shrunk key in so many is drawn.
+const WARMING_USES: u32 = 16;
 /// What it takes to remember a warm key.
 const WARM_KEY_BYTES: usize = 40;
 /// A whole list or stream that has come at once gets so many nodes shrunk in the same hold, and the rest in a walk.
@@ -64,12 +64,12 @@ impl Shrinker {
         self.warm.contains_key(&hash)
     }
 
-    /// Whether the next use makes its key warm. The count is scrambled, so that no rhythm of requests starves a key.
-    fn is_warming_due(&self) -> bool {
+    /// Whether the next use makes the key with this hash warm. The count is scrambled, so that no rhythm of requests starves a key.
+    fn is_warming_due(&self, hash: u64) -> bool {
         let drawn = self.uses.load(Relaxed).wrapping_add(1).wrapping_mul(0x9e37_79b1);
         let drawn = (drawn ^ drawn >> 15).wrapping_mul(0x85eb_ca6b) >> 16;
         drawn.is_multiple_of(Knob::WarmingUses.or(WARMING_USES))
-            && self.library().is_some_and(|library| library.warm_bytes_max.load(Relaxed) > 0)
+            && self.library().is_some_and(|it| it.warm_bytes_max.load(Relaxed) > 0 && it.recent_uses.note(hash))
     }
 
     fn count_use(&self) {
@@ -98,7 +98,8 @@ impl Shrinker {
         with(collection, &mut |text| {
             (text.len() <= TEXT_BYTES_MAX).then_some(())?;
             let offer = Offer { key: &[], text, identity: library.hasher().hash(text), is_new };
-            ShrunkNode::new(text, library.offer(name, &offer)?, library.saving())
+            let tables = library.offer(name, &offer, |kind| kind.tables().cloned().collect())?;
+            ShrunkNode::new(text, Table::best_for(text, tables)?, library.saving())
         })
     }
 
@@ -109,7 +110,8 @@ impl Shrinker {
             // A node has no key either, and its parts would count as different records.
             (!parts.key.is_empty()).then_some(())?;
             let offer = Offer { key: parts.key, text: parts.text, identity: hash, is_new };
-            let table = library.offer(library.name_of(self.database, parts.shape, parts.key), &offer)?;
+            let name = library.name_of(self.database, parts.shape, parts.key);
+            let table = library.offer(name, &offer, |kind| kind.table.clone())??;
             entry.to_shrunk(parts, table, library.saving())
         })
     }
@@ -226,16 +228,15 @@ impl Database {
     pub(crate) fn shrink_closed_nodes(&self, key: &[u8], collection: &mut Collection) {
         // A lone short queue would pay for each element, and save little.
         let is_long = collection.bytes() >= DATABASE_BYTES_MIN / 4;
-        let is_wanted =
-            self.shrinks() || self.shrinker.library().is_some_and(|it| is_long && it.is_on_for(usize::MAX - 1));
+        let is_wanted = self.shrinks() || self.shrinker.library().is_some_and(|it| is_long && it.is_on());
         self.shrinker.with_node_shrinker(key, collection, true, is_wanted, Collection::shrink_closed_nodes);
     }
 
     /// Counts a use of a shrunk key by a reader that shares the shard. Returns true if it should get the shard for itself instead,
     /// so that the key can become warm.
     #[must_use]
-    pub fn note_shared_use(&self) -> bool {
-        let is_due = self.shrinker.is_warming_due();
+    pub fn note_shared_use(&self, hash: u64) -> bool {
+        let is_due = self.shrinker.is_warming_due(hash);
         if !is_due {
             self.shrinker.count_use();
         }
@@ -244,7 +245,7 @@ impl Database {
 
     /// Counts a use of a shrunk key. Returns whether the key is to become warm, and makes room for that.
     pub(crate) fn note_use(&mut self, hash: u64) -> bool {
-        let is_due = self.shrinker.is_warming_due();
+        let is_due = self.shrinker.is_warming_due(hash);
         self.shrinker.count_use();
         let is_full = |library: &Library| library.warm_bytes() >= library.warm_bytes_max.load(Relaxed);
         if !is_due || !self.shrinker.library().is_some_and(is_full) {

@@ -3,7 +3,10 @@
 use super::{Library, ShrinkCursor, ShrinkWork};
 use crate::shard::{Layout, Shard};
 use simurgh_protocol::config::Shrinking;
-use simurgh_values::entry::Encoding;
+use simurgh_values::collection::Collection;
+use simurgh_values::entry::{Encoding, Entry};
+use simurgh_values::list::{List, ListLimit};
+use simurgh_values::packed::listpack::Item;
 use simurgh_values::primitives::key_hash::KeyHasher;
 use simurgh_values::primitives::random::Random;
 use simurgh_values::string::StringValue;
@@ -26,6 +29,10 @@ fn order(number: usize) -> Vec<u8> {
 
 fn page(number: usize) -> Vec<u8> {
     format!("<TR CLASS='ROW_{number}'>{}</TR>", "<TD ALIGN=RIGHT WIDTH=100%>&NBSP;</TD>".repeat(5)).into()
+}
+
+fn reading(number: usize) -> Vec<u8> {
+    format!("{number}\t{}", "\x01\x02\u{3b1}\u{3b2}\u{3b3}~^|\u{436}\u{44f}#".repeat(9)).into()
 }
 
 fn noise(number: usize) -> Vec<u8> {
@@ -74,6 +81,15 @@ impl Keyspace {
             count += usize::from(entry.plain().is_some_and(|entry| entry.key().starts_with(prefix.as_bytes())));
         });
         count
+    }
+
+    /// Adds a collection to database 0 as a loader does.
+    fn load(&mut self, name: &str, collection: Collection) {
+        let key = self.layout.hasher.key(name.as_bytes());
+        let database = self.shard.database_mut(0);
+        database.insert_entry(&key, Entry::of_collection(key.bytes, collection, None, 0));
+        database.shrink_loaded(&key);
+        self.layout.library.learn_now();
     }
 
     /// Reads a key of database 0 as a command does, and notes `access`.
@@ -162,7 +178,7 @@ fn a_key_is_plain_while_it_is_in_heavy_use_and_there_is_room() {
     keyspace.fill(0, "order", 0..ENOUGH, order);
     keyspace.walk(false, true);
     let plain_after_reads = |keyspace: &mut Keyspace, keys: usize| {
-        for number in 0..3000 {
+        for number in 0..6000 {
             keyspace.read(&format!("order:{}", number % keys), 1);
         }
         keyspace.plain_keys(0, "order")
@@ -173,7 +189,8 @@ fn a_key_is_plain_while_it_is_in_heavy_use_and_there_is_room() {
     keyspace.read("order:3", 2);
     keyspace.walk(true, true);
     assert_eq!(keyspace.plain_keys(0, "order"), 1);
-    assert!((20..30).contains(&plain_after_reads(&mut keyspace, 3000)));
+    assert!(plain_after_reads(&mut keyspace, 6000) <= 3, "a scan makes hardly a key plain");
+    assert!((20..30).contains(&plain_after_reads(&mut keyspace, 300)));
     keyspace.walk(true, false);
     keyspace.walk(true, false);
     assert_eq!((keyspace.plain_keys(0, "order"), keyspace.library().warm_bytes()), (0, 0));
@@ -187,8 +204,9 @@ fn reads_do_not_expand_keys_for_good_whose_kind_has_given_up_its_table() {
     keyspace.fill(0, "item", ENOUGH..ENOUGH + 2000, noise);
     keyspace.library().set_warm_bytes_max(5000);
     for number in 0..ENOUGH {
-        keyspace.read(&format!("item:{number}"), 1);
+        keyspace.read(&format!("item:{}", number % 100), 1);
     }
+    assert!(keyspace.plain_keys(0, "item") > 2000);
     keyspace.walk(true, false);
     assert_eq!(keyspace.plain_keys(0, "item"), 2000);
 }
@@ -205,4 +223,33 @@ fn small_kinds_do_not_keep_a_large_one_from_learning_during_a_load() {
     keyspace.library().learn_now();
     keyspace.fill(0, "large", 4000..8000, order);
     assert!(keyspace.plain_keys(0, "large") <= 4001);
+}
+
+#[test]
+fn unlike_lists_shrink_during_their_load_with_a_table_for_each_sort() {
+    // A short list has about the bytes of one sample.
+    for (lists, length) in [(9, 10_000), (60, 1500)] {
+        let mut keyspace = Keyspace::new();
+        let _loading = super::Loading::begin(keyspace.library());
+        for (number, value_of) in (0..lists).zip([order, page, reading].into_iter().cycle()) {
+            let values: Vec<Vec<u8>> = (number * length..).take(length).map(value_of).collect();
+            let list = List::of_items(values.iter().map(Item::from), ListLimit::default());
+            keyspace.load(&format!("queue:{number}"), Collection::List(list));
+        }
+        let figures = keyspace.library().figures();
+        let bytes = keyspace.shard.bytes();
+        assert!(
+            figures.saved_bytes > 2 * bytes && figures.tables <= 4,
+            "{lists} lists take {bytes} bytes: {figures:?}"
+        );
+    }
+}
+
+#[test]
+fn a_table_that_fails_at_once_calls_for_no_walk() {
+    let mut keyspace = Keyspace::new();
+    keyspace.library().take_wish_for_walk();
+    keyspace.fill(0, "item", 0..ENOUGH, order);
+    keyspace.fill(0, "item", ENOUGH..ENOUGH + 2000, noise);
+    assert_eq!((keyspace.lessons, keyspace.library().take_wish_for_walk()), (1, false));
 }

@@ -25,6 +25,8 @@ const KEY_BYTES_MAX: usize = u8::MAX as usize;
 /// The longest value area that a header describes.
 const AREA_BYTES_MAX: usize = (1 << 15) - 1;
 const FRONT_BYTES: usize = 5;
+/// A command on a set or sorted set mostly needs one member, but decodes all. So a longer one must save more.
+const SHORT_SET_BYTES_MAX: usize = 256;
 
 /// What the shrunk form of a plain entry is made of.
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +72,9 @@ impl EntryRef<'_> {
     #[must_use]
     pub fn to_shrunk(&self, parts: Shrinkable<'_>, table: Arc<Table>, saving: Saving) -> Option<Entry> {
         assert!(parts.shape.type_name() == table.shape.type_name(), "the table knows how to build the value");
+        let is_long_set =
+            matches!(parts.shape, Shape::Set | Shape::SortedSet) && parts.text.len() > SHORT_SET_BYTES_MAX;
+        let saving = if is_long_set && saving == Saving::Worthwhile { Saving::Large } else { saving };
         let memory_max = saving.bytes_max(self.memory());
         let mut entry = with_scratch(|coded| {
             table.encode(parts.key, Saving::Any.bytes_max(parts.key.len()), coded).then_some(())?;

@@ -22,6 +22,8 @@ static TABLES: [AtomicPtr<Table>; 1 << u16::BITS] = [const { AtomicPtr::new(null
 /// A longer text is tried on so many bytes from its middle first, so that noise costs little.
 const PROBED_BYTES: usize = 128;
 const PROBED_FROM_BYTES: usize = 8 * PROBED_BYTES;
+/// So many bytes from the middle of a text tell which of several tables suits it.
+const COMPARED_BYTES: usize = 256;
 
 thread_local! {
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
@@ -32,6 +34,8 @@ thread_local! {
 pub enum Saving {
     /// By an eighth.
     Worthwhile,
+    /// By three eighths.
+    Large,
     /// Not at all.
     Any,
 }
@@ -42,6 +46,7 @@ impl Saving {
     pub fn bytes_max(self, plain_bytes: usize) -> usize {
         match self {
             Self::Worthwhile => plain_bytes - plain_bytes / 8,
+            Self::Large => plain_bytes - plain_bytes / 8 * 3,
             Self::Any => 3 * plain_bytes + 64,
         }
     }
@@ -80,6 +85,17 @@ impl Table {
         // Writing through the `Arc` has ended the validity of the first pointer.
         TABLES[number].store(Arc::as_ptr(&table).cast_mut(), Release);
         Some(table)
+    }
+
+    /// The one of these tables that makes `text` shortest.
+    #[must_use]
+    pub fn best_for(text: &[u8], mut tables: Vec<Arc<Self>>) -> Option<Arc<Self>> {
+        if tables.len() == 1 {
+            return tables.pop();
+        }
+        let length = text.len().min(COMPARED_BYTES);
+        let middle = &text[(text.len() - length) / 2..][..length];
+        tables.into_iter().min_by_key(|table| table.codebook.coded_length(middle))
     }
 
     /// Gives one count away, to a value that saves so many bytes.
