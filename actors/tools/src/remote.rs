@@ -65,6 +65,19 @@ impl RemoteInfo {
         if self.is_simurgh() { crate::release::check_release(self.text("simurgh_version")) } else { Ok(()) }
     }
 
+    /// Redis, Valkey and 0.5.0 allocate each member of a large set apart.
+    pub fn packs_large_sets(&self) -> bool {
+        !self.text("compression_enabled").is_empty()
+    }
+
+    /// About what so many bytes of this server's data take in `target`.
+    pub fn bytes_in(&self, target: &Self, bytes: u64) -> u64 {
+        let stored = self.number("used_memory_dataset");
+        let plain = self.number("used_memory_dataset_plain");
+        let stays = target.number("compression_enabled") == 1 || plain <= stored;
+        if stays { bytes } else { (bytes as f64 * plain as f64 / stored.max(1) as f64) as u64 }
+    }
+
     /// The memory that counts against `maxmemory`.
     pub fn counted_memory(&self) -> u64 {
         self.number("used_memory").saturating_sub(self.number("mem_not_counted_for_evict"))

@@ -1,7 +1,7 @@
 //! `simurgh cluster rebalance`.
 
 use super::keys::keys_below;
-use simurgh_tests::kit::{ask, assert_has, failing_tool, info, info_number, tool, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, failing_tool, info, info_number, tool, wait_until};
 use simurgh_tests::nodes::LocalCluster;
 use simurgh_tests::signal::signal;
 
@@ -105,4 +105,21 @@ fn a_large_key_among_small_ones_of_one_slot_counts_for_the_room() {
     let drain = ["cluster", "rebalance", &cluster.address(1), "--drain", "node-2", "--yes"];
     assert_has(&failing_tool(&drain), "no slot was moved, because they do not fit");
     assert_eq!(cluster.ask_all("DBSIZE"), ["0", "501"]);
+}
+
+#[test]
+fn a_target_without_compression_needs_room_for_the_plain_size() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let mut source = cluster.client(2);
+    for number in 0..150 {
+        ask_ok(&mut source, &format!("SETRANGE {{a}}{number} 50000 x"));
+    }
+    wait_until("the keys have shrunk", || info_number(&mut source, "used_memory_dataset") < 2_000_000);
+    let limit = info_number(&mut cluster.client(1), "used_memory") + 5_000_000;
+    assert_eq!(cluster.ask(1, &format!("CONFIG SET maxmemory {limit} string-compression no")), "OK");
+    let drain = ["cluster", "rebalance", &cluster.address(1), "--drain", "node-2", "--yes"];
+    assert_has(&failing_tool(&drain), "no slot was moved, because they do not fit");
+    assert_eq!(cluster.ask(1, "CONFIG SET string-compression yes"), "OK");
+    tool(&drain);
+    assert_eq!(cluster.ask_all("DBSIZE"), ["150", "0"]);
 }

@@ -24,8 +24,10 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("used_memory_startup", startup);
     lines.field("used_memory_dataset", dataset);
     lines.field("used_memory_dataset_perc", percent(dataset, used.saturating_sub(startup)));
-    let shrunk = node.store().layout().library.figures();
+    let library = &node.store().layout().library;
+    let shrunk = library.figures();
     lines.bytes("used_memory_dataset_plain", dataset + shrunk.saved_bytes as u64);
+    lines.field("compression_enabled", u8::from(library.is_on() && node.store().layout().tier.is_none()));
     lines.field("compression_tables", shrunk.tables);
     lines.field("mem_compression_tables", shrunk.table_bytes);
     let figures = figures.unwrap_or_default();

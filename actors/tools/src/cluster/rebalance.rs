@@ -74,8 +74,10 @@ impl Rebalance<'_> {
         }
         let sizes = Measure::Memory.weigh(survey, self.access).await?;
         let of_group = |(index, group): (usize, &SurveyedGroup)| {
-            let bytes = moves.iter().filter(|it| it.to == index).map(|it| sizes.of(&it.slots)).sum();
-            shortage(&group.name(), group.serving_info().ok()?, bytes)
+            let target = group.serving_info().ok()?;
+            let bytes_of =
+                |it: &Move| Some(survey.groups[it.from].serving_info().ok()?.bytes_in(target, sizes.of(&it.slots)));
+            shortage(&group.name(), target, moves.iter().filter(|it| it.to == index).filter_map(bytes_of).sum())
         };
         Ok(survey.groups.iter().enumerate().filter_map(of_group).collect())
     }

@@ -123,7 +123,7 @@ impl ValueCodec {
             built => built.with_context(|| format!("cannot read the key {}", super::tally::shown(&key.key)))?,
         };
         let entry = value.into_entry(&key.key, key.expire_at_ms, 0);
-        let (footprint, type_name) = (Footprint::of(key, entry.view().memory()), entry.view().type_name());
+        let (footprint, type_name) = (Footprint::of(key, entry.view()), entry.view().type_name());
         let rewritten = is_rewritten.then(|| {
             let mut payload = Vec::new();
             dump(&mut payload, entry.view());

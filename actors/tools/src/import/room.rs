@@ -7,6 +7,8 @@ use crate::remote::DataLimit;
 use anyhow::{Result, ensure};
 use simurgh_protocol::{HashSlot, SlotSet};
 use simurgh_storage::rdb::read::RawKey;
+use simurgh_storage::values::collection::Collection;
+use simurgh_storage::values::entry::EntryRef;
 
 /// A key's share of a table that has just grown.
 const TABLE_BYTES: u64 = 20;
@@ -15,6 +17,8 @@ const EXPIRY_BYTES: u64 = 24;
 const ENGINE_KEY_BYTES: u64 = 32;
 /// What Redis and Valkey need beyond Simurgh for each key. Their values count half as much again.
 const FOREIGN_KEY_BYTES: u64 = 48;
+/// What a member of a large set or sorted set takes more where it is allocated apart.
+const UNPACKED_MEMBER_BYTES: u64 = 40;
 /// The allocator rounds the parts of a collection up, so a sixteenth is added.
 const MARGIN_DIVISOR: u64 = 16;
 /// The target's buffers for the requests of the import.
@@ -25,17 +29,25 @@ pub const ALWAYS_TAKEN_BYTES: u64 = 64 << 10;
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Footprint {
     keys: u64,
+    /// Those of large sets and sorted sets.
+    members: u64,
     pub memory_bytes: u64,
     stored_bytes: u64,
 }
 
 impl Footprint {
-    /// `entry_bytes` is the memory of the key's entry with its value.
-    pub fn of(key: &RawKey<'_>, entry_bytes: usize) -> Self {
+    /// `entry` was built from `key`.
+    pub fn of(key: &RawKey<'_>, entry: EntryRef<'_>) -> Self {
+        let members = match entry.collection().as_deref() {
+            Some(Collection::Set(set)) if set.encoding_name() == "hashtable" => set.len(),
+            Some(Collection::SortedSet(set)) if set.encoding_name() == "skiplist" => set.len(),
+            Some(_) | None => 0,
+        };
         let expiry_bytes = if key.expire_at_ms.is_some() { EXPIRY_BYTES } else { 0 };
         Self {
             keys: 1,
-            memory_bytes: entry_bytes as u64 + TABLE_BYTES + expiry_bytes,
+            members: members as u64,
+            memory_bytes: entry.memory() as u64 + TABLE_BYTES + expiry_bytes,
             stored_bytes: (key.key.len() + key.unpacked_bytes) as u64 + ENGINE_KEY_BYTES,
         }
     }
@@ -43,6 +55,7 @@ impl Footprint {
     fn plus(self, other: Self) -> Self {
         Self {
             keys: self.keys + other.keys,
+            members: self.members + other.members,
             memory_bytes: self.memory_bytes + other.memory_bytes,
             stored_bytes: self.stored_bytes + other.stored_bytes,
         }
@@ -86,9 +99,10 @@ pub fn check(primary: &CheckedPrimary, demand: &Demand, contents: &Contents) -> 
         keys.stored_bytes
     } else {
         let foreign_bytes = if info.is_simurgh() { 0 } else { keys.memory_bytes / 2 + keys.keys * FOREIGN_KEY_BYTES };
+        let member_bytes = if info.packs_large_sets() { 0 } else { keys.members * UNPACKED_MEMBER_BYTES };
         let margin_bytes = keys.memory_bytes / MARGIN_DIVISOR;
         let buffer_bytes = BUFFER_BYTES.max(contents.largest_bytes as u64).min(keys.stored_bytes);
-        keys.memory_bytes + margin_bytes + foreign_bytes + buffer_bytes
+        keys.memory_bytes + margin_bytes + foreign_bytes + member_bytes + buffer_bytes
     };
     let free = limit.saturating_sub(used);
     let outcome = if info.text("maxmemory_policy") == "noeviction" { "refuse" } else { "evict" };

@@ -47,12 +47,13 @@ pub async fn move_all(access: &GroupAccess, participants: &Participants, out: &m
 async fn copy(access: &GroupAccess, holder: &FoundNode, chart: &Chart) -> Result<u64> {
     let slots: &SlotSet = &holder.inventory.stray_slots;
     let mut source = access.connect(&holder.address).await?;
-    let key_bytes = source.info().await?.number("used_memory_dataset") / holder.inventory.keys.max(1);
+    let info = source.info().await?;
+    let key_bytes = info.number("used_memory_dataset") / holder.inventory.keys.max(1);
     let owners = || chart.owners().filter(|group| !group.slots.intersection(slots).is_empty());
     let bytes_for = |group: &ChartGroup| {
         key_bytes * holder.inventory.stray_keys / slots.len() as u64 * group.slots.intersection(slots).len() as u64
     };
-    let before = together(owners().map(|group| check_room(access, group, bytes_for(group)))).await?;
+    let before = together(owners().map(|group| check_room(access, group, &info, bytes_for(group)))).await?;
     let name = format!("the snapshot of {}", holder.address);
     let codec = ValueCodec::new();
     let mut tally = Tally::default();
@@ -89,8 +90,9 @@ async fn copy(access: &GroupAccess, holder: &FoundNode, chart: &Chart) -> Result
 }
 
 /// Returns the primary's INFO.
-async fn check_room(access: &GroupAccess, group: &ChartGroup, bytes: u64) -> Result<RemoteInfo> {
+async fn check_room(access: &GroupAccess, group: &ChartGroup, source: &RemoteInfo, bytes: u64) -> Result<RemoteInfo> {
     let info = group.primary.connect(access).await?.info().await?;
+    let bytes = source.bytes_in(&info, bytes);
     if let Some(shortage) = shortage(&group.primary.address.to_string(), &info, bytes).filter(|it| !it.is_cache) {
         bail!("{}. Raise its maxmemory", shortage.text);
     }

@@ -50,16 +50,18 @@ impl TargetCluster {
     pub async fn check(&self, source: &SourceCluster, tls: Option<&TlsClient>) -> Result<Vec<String>> {
         let is_same = self.primaries.iter().any(|primary| source.has_node(&primary.id));
         ensure!(!is_same, "the source and the target are the same cluster");
-        let (mut highest, mut bytes, mut warnings) = (0, 0_u64, Vec::new());
+        let (mut highest, mut sources, mut warnings) = (0, Vec::new(), Vec::new());
         for mut primary in source.connect(tls).await? {
             let info = primary.info().await?;
             highest = highest.max(info.highest_database().unwrap_or(0));
-            bytes = bytes.saturating_add(info.number("used_memory_dataset"));
+            sources.push(info);
         }
         for (listed, mut primary) in self.primaries.iter().zip(self.connect(tls).await?) {
             self.check_primary(&mut primary, highest).await?;
-            let share = bytes / u64::from(HashSlot::COUNT) * listed.slots.len() as u64;
-            warnings.extend(shortage(&listed.url.address.to_string(), &primary.info().await?, share).map(|it| it.text));
+            let target = primary.info().await?;
+            let sizes = sources.iter().map(|source| source.bytes_in(&target, source.number("used_memory_dataset")));
+            let share = sizes.fold(0, u64::saturating_add) / u64::from(HashSlot::COUNT) * listed.slots.len() as u64;
+            warnings.extend(shortage(&listed.url.address.to_string(), &target, share).map(|it| it.text));
         }
         together(self.others.iter().map(|node| check_release_of(node, tls))).await?;
         Ok(warnings)
