@@ -10,6 +10,12 @@ use simurgh_tests::resp::RespValue;
 /// Holds the shard of its declared key for a while, and only then reaches the cached keys.
 const SCRIPT: &str = "redis.call('SET', KEYS[1], 1) spin(10) return redis.call(unpack(ARGV))";
 
+struct CachedKey<'k> {
+    key: &'k str,
+    /// The number of pushes that came before its value.
+    earlier_pushes: usize,
+}
+
 pub fn step(world: &StressWorld<'_>, [reader, writer, previous, ..]: &mut WorkloadClients<'_>) -> Result<()> {
     reader.pause(30_000);
     let (was_flushed, keys) = (world.watch_flushes(), fresh_keys(world, "cached", 8));
@@ -57,18 +63,24 @@ fn stop_tracking(client: &mut StressConnection<'_>) -> Result<()> {
 }
 
 /// Returns the keys that were read before they were written.
-fn begin_to_cache<'k>(reader: &mut StressConnection<'_>, keys: &'k [String]) -> Result<Vec<&'k String>> {
+fn begin_to_cache<'k>(reader: &mut StressConnection<'_>, keys: &'k [String]) -> Result<Vec<CachedKey<'k>>> {
     let mode = reader.random.pick(&["", "", "NOLOOP", "BCAST PREFIX cached"]);
     let reads = keys.iter().map(|key| words(&format!("GET {key}")));
     let requests: Vec<StressRequest> =
         [words(&format!("CLIENT TRACKING ON {mode}"))].into_iter().chain(reads).collect();
-    let replies = reader.pipeline(&requests)?.context("the reader was killed")?;
-    let is_cached = |reply: &RespValue| *reply == RespValue::Nil && !is_refusal(&replies[0]);
-    Ok(keys.iter().zip(&replies[1..]).filter(|(_, reply)| is_cached(reply)).map(|(key, _)| key).collect())
+    reader.send(&requests)?;
+    let is_tracking = !is_refusal(&reader.receive()?.context("the reader was killed")?);
+    let mut cached = Vec::new();
+    for key in keys {
+        if reader.receive()?.context("the reader was killed")? == RespValue::Nil && is_tracking {
+            cached.push(CachedKey { key, earlier_pushes: reader.pushes.len() });
+        }
+    }
+    Ok(cached)
 }
 
 /// Invalidations arrive in order. Once that of a later write is here, a missing one is lost, however slow the machine is.
-fn check(reader: &mut StressConnection<'_>, writer: &mut StressConnection<'_>, cached: &[&String]) -> Result<()> {
+fn check(reader: &mut StressConnection<'_>, writer: &mut StressConnection<'_>, cached: &[CachedKey<'_>]) -> Result<()> {
     let world = reader.world;
     let fence = format!("cached:{}:fence", world.unique());
     world.wait_for("an invalidation", || {
@@ -77,9 +89,10 @@ fn check(reader: &mut StressConnection<'_>, writer: &mut StressConnection<'_>, c
         reader.insist("PING")?;
         Ok(is_invalidated(reader, &fence).then_some(()))
     })?;
-    // DEBUG RELOAD empties every cache with one message that names no key.
-    let is_emptied = reader.pushes.iter().any(|push| matches!(&push[..], [_, RespValue::Nil]));
-    for key in cached {
+    for CachedKey { key, earlier_pushes } in cached {
+        // DEBUG RELOAD empties every cache with one message that names no key.
+        let is_emptied =
+            reader.pushes.iter().skip(*earlier_pushes).any(|push| matches!(&push[..], [_, RespValue::Nil]));
         ensure!(is_emptied || is_invalidated(reader, key), "lost invalidation: {key} changed after it was read");
     }
     world.tally.add("invalidations", cached.len());
