@@ -17,6 +17,7 @@ use crate::watch::WatchedKey;
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use simurgh_values::primitives::key_hash::{Key, KeyHasher, SLOTS, slot_of};
 use simurgh_values::turnover::Turnover;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -231,7 +232,13 @@ impl Shard {
         self.databases.used_from(0).filter(|(_, database)| !database.is_empty())
     }
 
-    /// Calls `with` for the figures of each of those parts. This is much quicker than reading the parts, if it is repeated.
+    /// The databases that this shard or `other` has ever opened. Any other is empty in both, and opening it would cost memory.
+    #[must_use]
+    pub fn databases_opened_with(&self, other: &Self) -> BTreeSet<usize> {
+        self.databases.opened().chain(other.databases.opened()).map(|(number, _)| number).collect()
+    }
+
+    /// Calls `with` for the figures of each part that has keys. This is much quicker than reading the parts, if it is repeated.
     pub fn for_each_figures(&self, with: impl FnMut(&PartFigures)) {
         self.databases.for_each_figures(with);
     }

@@ -158,7 +158,9 @@ impl Decoder {
                 at += 1;
                 continue;
             }
-            let named = self.phrase_cells[input.peek(PHRASE_BITS) & (self.phrase_cells.len() - 1)];
+            // A successor has no code. A look at a random cell would mostly miss the cache.
+            let mask = select_unpredictable(symbol == SUCCESSOR, 0, self.phrase_cells.len() - 1);
+            let named = self.phrase_cells[input.peek(PHRASE_BITS) & mask];
             cell = select_unpredictable(symbol == SUCCESSOR, successor, named);
             input.skip(cell.bits());
             let phrase = self.phrases[usize::from(cell.content())];

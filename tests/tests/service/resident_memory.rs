@@ -2,7 +2,7 @@
 #![cfg(target_os = "linux")]
 
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask_ok, connect, start, wait_until};
+use simurgh_tests::kit::{ask_ok, connect, info_number, start, wait_for_info, wait_until};
 use simurgh_tests::server::{Program, Server};
 use std::ops::Range;
 
@@ -92,4 +92,24 @@ fn an_unused_thread_takes_about_half_a_mebibyte() {
     });
     let each = many.saturating_sub(few) / 32;
     assert!(each < 700, "a thread takes {each} KiB");
+}
+
+#[test]
+fn a_full_sync_costs_nothing_for_databases_that_were_never_used() {
+    let settings =
+        [&NO_FILES[..], &["--databases", "2000", "--threads", "2", "--repl-diskless-sync-delay", "0"]].concat();
+    let (primary, replica) = (start(&settings), start(&settings));
+    let (mut writer, mut reader) = (connect(&primary), connect(&replica));
+    for (client, database) in [(&mut writer, 1999), (&mut reader, 7)] {
+        ask_ok(client, &format!("SELECT {database}"));
+        ask_ok(client, "SET key value");
+    }
+    let before = info_number(&mut reader, "used_memory");
+    ask_ok(&mut reader, &format!("REPLICAOF 127.0.0.1 {}", primary.address.port()));
+    wait_for_info(&mut reader, "master_link_status", "up");
+    assert_eq!(ask_ok(&mut reader, "DBSIZE"), "0");
+    ask_ok(&mut reader, "SELECT 1999");
+    assert_eq!(ask_ok(&mut reader, "GET key"), "value");
+    let growth = info_number(&mut reader, "used_memory").saturating_sub(before);
+    assert!(growth < 4 << 20, "{growth} bytes");
 }

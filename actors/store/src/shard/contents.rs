@@ -16,7 +16,7 @@ pub(super) fn load(cx: &ShardContext, shards: &mut dyn Shards, loaded: Vec<Shard
 
 pub(super) fn replace(cx: &ShardContext, shards: &mut dyn Shards, loaded: &mut [Shard]) {
     for (index, shard) in loaded.iter_mut().enumerate() {
-        for database in 0..cx.layout.databases {
+        for database in shard.databases_opened_with(shards.shard(index)) {
             let replaced = shards.shard(index).replace_database(database, shard.take_database(database));
             cx.reaper.discard(replaced.into_iter().map(Discarded::Database).collect());
         }
@@ -37,7 +37,7 @@ pub(super) fn merge(cx: &ShardContext, shards: &mut dyn Shards, loaded: &mut [Sh
         return false;
     }
     for (index, shard) in loaded.iter_mut().enumerate() {
-        for database in 0..*databases {
+        for database in shard.databases_opened_with(shards.shard(index)) {
             shards.shard(index).merge_database(database, shard.take_database(database), hasher);
         }
         cx.memory.publish(shards.shard(index));
@@ -47,9 +47,9 @@ pub(super) fn merge(cx: &ShardContext, shards: &mut dyn Shards, loaded: &mut [Sh
     true
 }
 
-pub(super) fn surrender(cx: &ShardContext, shards: &mut dyn Shards, heirs: &mut [Shard]) {
+pub(super) fn surrender(shards: &mut dyn Shards, heirs: &mut [Shard]) {
     for (index, heir) in heirs.iter_mut().enumerate() {
-        for database in 0..cx.layout.databases {
+        for database in heir.databases_opened_with(shards.shard(index)) {
             heir.replace_database(database, shards.shard(index).take_database(database));
         }
     }

@@ -88,6 +88,9 @@ async fn walk(shards: Arc<ShardMailbox>, effort: u64) {
     cx.stats.defrag.end(time::monotonic_ns());
     if walk.relocation.hits <= walk.relocation.misses / FRUITLESS_SHARE {
         time::sleep(FRUITLESS_REST).await;
+    } else {
+        // The pages that it has emptied go back to the system when the node next falls idle.
+        cx.idleness.note_work();
     }
     cx.stats.defrag.is_busy.store(false, Relaxed);
 }

@@ -201,7 +201,7 @@ impl ShardMessage<'_, '_> {
             Self::ExpireLoaded(count) => **count = expiry::remove_loaded(cx, shards),
             Self::Replace(loaded) => contents::replace(cx, shards, loaded),
             Self::Merge { loaded, replaces, is_merged } => **is_merged = contents::merge(cx, shards, loaded, *replaces),
-            Self::Surrender(heirs) => contents::surrender(cx, shards, heirs),
+            Self::Surrender(heirs) => contents::surrender(shards, heirs),
             Self::Survey(survey) => (0..cx.layout.shards).for_each(|index| survey.add(shards.shard(index))),
             Self::CountSlots(slots, keys) => **keys = contents::keys_in(&cx.layout, shards, slots),
             Self::DumpKeys(dump) => dump.make(cx, shards),

@@ -9,6 +9,7 @@
 
 use super::shape::Shape;
 use simurgh_phrases::{Codebook, SLACK};
+use simurgh_processor::prefetch::prefetch_up_to;
 use std::cell::RefCell;
 use std::mem::ManuallyDrop;
 use std::ptr::null_mut;
@@ -24,6 +25,8 @@ const PROBED_BYTES: usize = 128;
 const PROBED_FROM_BYTES: usize = 8 * PROBED_BYTES;
 /// So many bytes from the middle of a text tell which of several tables suits it.
 const COMPARED_BYTES: usize = 256;
+/// Behind so many bytes, the processor loads a text ahead by itself.
+const PREFETCHED_BYTES_MAX: usize = 1024;
 
 thread_local! {
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
@@ -170,6 +173,7 @@ impl Table {
     /// Calls `with` for the text of this length, which must not use the scratch buffer itself.
     #[inline]
     pub(crate) fn with_decoded<R>(&self, coded: &[u8], length: usize, with: impl FnOnce(&[u8]) -> R) -> R {
+        prefetch_up_to(coded, PREFETCHED_BYTES_MAX);
         SCRATCH.with_borrow_mut(|scratch| {
             if scratch.len() < length + SLACK {
                 scratch.resize(length + SLACK, 0);
