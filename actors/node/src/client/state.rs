@@ -168,14 +168,8 @@ pub struct Served {
 /// The memory that a script or a transaction has added, as of its last write.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RequestGrowth {
-    /// With what it has deleted.
-    pub(crate) net_bytes: isize,
-    /// Without that.
-    pub(crate) added_bytes: usize,
-    /// `added_bytes` when the allocator was last asked.
-    pub(crate) measured_at_bytes: usize,
-    /// The allocator then had no room left.
-    pub(crate) is_at_brink: bool,
+    /// The least that the allocator's pages have taken since it began.
+    pub(crate) lowest_page_bytes: Option<usize>,
     /// The container has refused a write.
     pub(crate) has_filled_container: bool,
 }

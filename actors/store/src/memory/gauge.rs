@@ -40,6 +40,8 @@ const DISCARDED_BYTES_MAX: usize = 256 << 20;
 const STEP_BYTES_MAX: usize = 8 * 1024;
 /// A request that adds more is followed by a new reading.
 const LEAP_BYTES: usize = 256 << 10;
+/// A script in a container asks the allocator each time that its pages have grown by so much.
+const MEASURED_STEP_BYTES: usize = 512 << 10;
 /// There was no reading without transient memory since the limit was set.
 const NO_CEILING: i64 = i64::MIN;
 
@@ -105,6 +107,9 @@ pub struct Gauge {
     /// The memory outside the keyspace at the last reading.
     rest: AtomicI64,
     pub holes: Holes,
+    /// The least that the cheap count of pages has been since it was compared with the exact one, and what it then lacked.
+    lowest_page_bytes: AtomicUsize,
+    other_page_bytes: AtomicUsize,
     /// `rest` at the last reading without transient memory.
     ceiling: AtomicI64,
     pub transient: TransientMemory,
@@ -272,10 +277,19 @@ impl Gauge {
     }
 
     /// The bytes of the allocator's pages that cannot be given back. Near the limit, the others are.
+    ///
+    /// The exact figures are dear, so they are read only each time that the pages have grown by a step.
     pub fn needed_page_bytes(&self, container: ContainerMemory) -> usize {
-        let Some(figures) = self.figures_of_allocator() else { return 0 };
-        self.purge_near_limit(container, figures);
-        figures.active
+        let pages = self.page_bytes();
+        let lowest = self.lowest_page_bytes.fetch_min(pages, Ordering::Relaxed);
+        if pages >= lowest + MEASURED_STEP_BYTES
+            && let Some(figures) = self.figures_of_allocator()
+        {
+            self.purge_near_limit(container, figures);
+            self.lowest_page_bytes.store(pages, Ordering::Relaxed);
+            self.other_page_bytes.store(figures.active.saturating_sub(pages), Ordering::Relaxed);
+        }
+        pages + self.other_page_bytes.load(Ordering::Relaxed)
     }
 
     /// Whether writes must wait for holes to be closed under the limit `max`.

@@ -1,7 +1,7 @@
 //! Stops a script or a transaction that would make the kernel kill its container.
 //!
-//! Such a request is admitted as a whole, and may then add any amount. It is stopped only at the brink, and only if it has added much
-//! itself. So the small requests beside it stay whole.
+//! Such a request is admitted as a whole, and may then add any amount. One that has added much is stopped a little before the brink, so
+//! that the small requests beside it stay whole. At the brink all are stopped, because many small ones fill a container too.
 
 use super::{Verdict, refuse_if};
 use crate::client::Client;
@@ -10,8 +10,10 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits};
 use simurgh_protocol::config::ContainerMemory;
 use simurgh_storage::Shards;
 
-/// The allocator is asked each time that a request has added so much.
-const MEASURED_STEP_BYTES: usize = 512 << 10;
+/// A large request leaves this part of the spare room to the small ones.
+const LEFT_PARTS: u64 = 4;
+/// While the data takes less than this part of the container, its holes cannot fill the rest.
+const HARMLESS_PARTS: u64 = 3;
 
 const CONTAINER_FULL: &str =
     "OOM command not allowed when its script or transaction has filled the container's memory.";
@@ -35,22 +37,18 @@ pub fn check_container(client: &mut Client, command: Command, shards: &mut dyn S
 fn has_filled(client: &mut Client, container: ContainerMemory, shards: &mut dyn Shards) -> bool {
     let gauge = client.node.store.memory();
     let held = shards.held() - ShardSet::SCRIPT_LOCK;
-    let mut data_bytes = 0;
-    let mut net_bytes = 0;
-    for index in held.iter() {
-        let bytes = gauge.unpublished_bytes(shards.view(index));
-        data_bytes += bytes.max(0).cast_unsigned();
-        net_bytes += bytes;
-    }
+    let added_of = |index| gauge.unpublished_bytes(shards.view(index)).max(0).cast_unsigned();
     // The commit copies the records into the log's buffer.
     let record_bytes = client.effects.memory();
-    // What the request has deleted may be only holes, so its net growth says too little. The allocator knows.
-    let growth = &mut client.script.growth;
-    growth.added_bytes += (net_bytes - std::mem::replace(&mut growth.net_bytes, net_bytes)).max(0).cast_unsigned();
-    if growth.added_bytes >= growth.measured_at_bytes + MEASURED_STEP_BYTES {
-        growth.measured_at_bytes = growth.added_bytes;
-        let is_at_brink = (gauge.needed_page_bytes(container) + record_bytes) as u64 > container.brink_bytes();
-        growth.is_at_brink = is_at_brink && growth.added_bytes as u64 > container.spare_bytes();
+    let added_bytes = held.iter().map(added_of).sum::<usize>() + 2 * record_bytes;
+    if (gauge.used() + added_bytes) as u64 <= container.brink_bytes() / HARMLESS_PARTS {
+        return false;
     }
-    growth.is_at_brink || data_bytes + 2 * record_bytes > gauge.room_in(container)
+    // What the request has deleted or moved may be only holes, so its net growth says too little. The allocator knows.
+    let page_bytes = gauge.needed_page_bytes(container);
+    let lowest = client.script.growth.lowest_page_bytes.get_or_insert(page_bytes);
+    *lowest = page_bytes.min(*lowest);
+    let is_large = (page_bytes - *lowest) as u64 > container.spare_bytes();
+    let left_bytes = if is_large { container.spare_bytes() / LEFT_PARTS } else { 0 };
+    (page_bytes + record_bytes) as u64 + left_bytes > container.brink_bytes() || added_bytes > gauge.room_in(container)
 }
