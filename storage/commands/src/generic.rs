@@ -111,10 +111,14 @@ fn rename_to(cx: &mut Context<'_>, args: &Args<'_>, replace: bool) -> Result<boo
     let has_links =
         cx.peek_stored(&from).and_then(|entry| with_series(entry.plain()?, Series::has_links)) == Some(true);
     let links = has_links.then(|| Links::of(&mut Adapter::new(cx, args), from.bytes)).transpose()?;
+    let table = cx.peek_stored(&from).and_then(|entry| entry.shared_table());
     let entry = cx.take(&from).ok_or(CommandError::NoSuchKey)?;
     cx.changed(&from);
     let new_type = entry.view().type_name();
     let old_type = cx.put(&to, entry.under(to.bytes));
+    if let Some(table) = table {
+        cx.database_of(&to).note_moved(&to, table);
+    }
     if let Some(links) = links {
         links.follow_rename(&mut Adapter::new(cx, args), from.bytes, to.bytes)?;
     }
@@ -141,9 +145,13 @@ pub fn move_key(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     }
     let key = cx.first_key(args);
     let is_possible = cx.touch(&key) && !cx.in_database(target, |cx| cx.touch(&key));
+    let table = cx.peek_stored(&key).and_then(|entry| entry.shared_table());
     if is_possible && let Some(entry) = cx.take(&key) {
         cx.changed(&key);
         cx.in_database(target, |cx| cx.put(&key, entry));
+        if let Some(table) = table {
+            cx.in_database(target, |cx| cx.database_of(&key).note_moved(&key, table));
+        }
         cx.notify(Class::GENERIC, "move_from", &key);
         cx.in_database(target, |cx| cx.notify(Class::GENERIC, "move_to", &key));
     }

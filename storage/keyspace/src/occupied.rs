@@ -397,6 +397,8 @@ impl<'a> Occupied<'a> {
     #[inline]
     pub(crate) fn end_edit(mut self, mut collection: Collection) {
         if collection.has_closed_nodes() {
+            let (hash, access) = (self.hash, self.view().access());
+            self.database.keep_expanded_nodes(hash, access, &mut collection);
             self.database.shrink_closed_nodes(self.view().key(), &mut collection);
         }
         self.put_collection(collection);

@@ -11,7 +11,7 @@ use crate::eviction::Pool;
 use crate::hidden::HiddenSlots;
 use crate::key_map::KeyMap;
 use crate::part_figures::PartFigures;
-use crate::shrinking::Library;
+use crate::shrinking::{Library, LoadWalk};
 use crate::wait_queues::WaitQueues;
 use crate::watch::WatchedKey;
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
@@ -133,6 +133,7 @@ pub struct Shard {
     pub(super) flushed_changes: Vec<EncodedChange>,
     /// The slot and the position from which the next clean entries are dropped.
     pub(super) drop_place: (usize, u64),
+    pub(super) load_walk: LoadWalk,
 }
 
 impl Shard {
@@ -155,6 +156,7 @@ impl Shard {
             hidden: HiddenSlots::default(),
             flushed_changes: Vec::new(),
             drop_place: (0, 0),
+            load_walk: LoadWalk::default(),
         }
     }
 

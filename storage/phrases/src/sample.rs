@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+const GROWTH_BYTES: usize = 32 << 10;
+
 /// Some records, each of one or more texts.
 #[derive(Debug, Default)]
 pub struct Sample {
@@ -22,6 +24,8 @@ impl Sample {
     pub fn add(&mut self, texts: &[&[u8]]) {
         for text in texts {
             let start = self.bytes.len();
+            // Doubling would take up to twice the memory of a full sample.
+            self.bytes.reserve_exact((start + text.len()).next_multiple_of(GROWTH_BYTES) - start);
             self.bytes.extend_from_slice(text);
             self.pieces.push(Piece { range: start..self.bytes.len(), record: self.records });
         }

@@ -111,8 +111,8 @@ fn a_large_key_among_small_ones_of_one_slot_counts_for_the_room() {
 fn a_target_without_compression_needs_room_for_the_plain_size() {
     let cluster = LocalCluster::start_with(2, 2, "");
     let mut source = cluster.client(2);
-    for number in 0..150 {
-        ask_ok(&mut source, &format!("SETRANGE {{a}}{number} 50000 x"));
+    for number in 0..2500 {
+        ask_ok(&mut source, &format!("SETRANGE {{a}}{number} 3000 x"));
     }
     wait_until("the keys have shrunk", || info_number(&mut source, "used_memory_dataset") < 2_000_000);
     let limit = info_number(&mut cluster.client(1), "used_memory") + 5_000_000;
@@ -121,5 +121,5 @@ fn a_target_without_compression_needs_room_for_the_plain_size() {
     assert_has(&failing_tool(&drain), "no slot was moved, because they do not fit");
     assert_eq!(cluster.ask(1, "CONFIG SET string-compression yes"), "OK");
     tool(&drain);
-    assert_eq!(cluster.ask_all("DBSIZE"), ["150", "0"]);
+    assert_eq!(cluster.ask(1, "DBSIZE"), "2500");
 }

@@ -268,3 +268,62 @@ fn many_strings_at_once_are_a_long_command() {
         assert_eq!(info_number(&mut client, "long_commands"), long_commands);
     }
 }
+
+/// Sends the requests to a node that is over its limit, and asserts that its data grows by less than a tenth.
+fn assert_full_node_does_not_grow(client: &mut TestClient, requests: &[String]) {
+    // The timer takes the room of plain keys away. It has run under the limit once it has removed the mark.
+    for request in ["SELECT 2", "MULTI", "SET mark 1 PX 500", "CONFIG SET maxmemory 1", "EXEC"] {
+        ask_ok(client, request);
+    }
+    wait_until("the timer removes the mark", || ask_ok(client, "DBSIZE") == "0");
+    ask_ok(client, "SELECT 0");
+    let before = info_number(client, "used_memory_dataset");
+    for request in requests {
+        assert!(!ask_ok(client, request.as_str()).starts_with('0'), "{request}");
+    }
+    let after = info_number(client, "used_memory_dataset");
+    assert!(after < before + before / 10, "{before} bytes became {after}");
+}
+
+#[test]
+fn renamed_and_moved_keys_stay_shrunk() {
+    let server = start(&["--threads", "1", "--shards", "4"]);
+    let mut client = connect(&server);
+    write_orders(&mut client, 0..ORDERS, "open");
+    wait_for_a_third(&mut client);
+    // The first keys of a database bring its tables.
+    for number in 0..1000 {
+        ask_ok(&mut client, &format!("COPY customer:{number} customer:{number} DB 1"));
+    }
+    let move_of = |number| match number % 2 {
+        0 => format!("RENAME order:{number} {number}:order"),
+        _ => format!("MOVE order:{number} 1"),
+    };
+    assert_full_node_does_not_grow(&mut client, &Vec::from_iter((0..ORDERS / 3).map(move_of)));
+}
+
+#[test]
+fn edited_nodes_of_a_full_server_shrink_again() {
+    const ELEMENTS: usize = 8000;
+    let server = start(&[]);
+    let mut client = connect(&server);
+    let note = "Please~leave~the~parcel~with~a~neighbour~if~nobody~is~at~home".repeat(4);
+    for number in 1..=ELEMENTS {
+        ask_ok(&mut client, &format!("XADD events {number}-0 note {number}:{note}"));
+        ask_ok(&mut client, &format!("RPUSH queue {number}:{note}"));
+    }
+    wait_for_a_third(&mut client);
+    let deletions = |number| [format!("XDEL events {number}-0"), format!("LREM queue 1 {number}:{note}")];
+    assert_full_node_does_not_grow(&mut client, &Vec::from_iter((1..ELEMENTS / 2).step_by(29).flat_map(deletions)));
+}
+
+#[test]
+fn a_list_that_comes_whole_into_an_empty_database_shrinks() {
+    let (_source, mut plain) = start_with("no");
+    for number in 0..300 {
+        ask_ok(&mut plain, &["RPUSH", "queue", &format!("{number} {}", document())]);
+    }
+    let server = start(&[]);
+    assert_eq!(ask(&mut plain, &format!("MIGRATE 127.0.0.1 {} queue 0 60000", server.address.port())), "OK");
+    wait_until("the list shrinks", || saved_bytes(&mut connect(&server)) > 0);
+}

@@ -88,6 +88,7 @@ impl ShrinkTimer {
         let cools = is_cooling && library.has_tables();
         if is_whole {
             self.walked_changes = changes;
+            library.begin_walk();
         }
         if is_whole || cools {
             self.walks.is_running.store(true, Relaxed);

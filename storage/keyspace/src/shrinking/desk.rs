@@ -3,13 +3,15 @@
 use super::lesson::Lesson;
 use super::lock;
 use std::collections::VecDeque;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Mutex, MutexGuard};
 use std::task::{Poll, Waker};
 
 /// The most samples that are being taken or wait to be learned.
 const SAMPLES_MAX: usize = 8;
+/// The same for a large kind, which small ones must not keep from learning. In a load it never waits, because its keys would come plain.
+const LARGE_KINDS_SAMPLES_MAX: usize = 64;
 
 #[derive(Default)]
 struct Queue {
@@ -22,6 +24,7 @@ pub(super) struct Desk {
     queue: Mutex<Queue>,
     /// The samples that are being taken, and those of `lessons`.
     samples: AtomicUsize,
+    has_refused: AtomicBool,
     /// The lessons whose results are not installed yet.
     lessons: AtomicUsize,
     /// While there are loaders, they learn in the place of the learner.
@@ -32,11 +35,24 @@ pub(super) struct Desk {
 
 impl Desk {
     /// Returns whether there is room for a sample. It counts until [`Desk::drop_sample`] or [`Desk::end_lesson`].
-    pub fn admit_sample(&self, is_unlimited: bool) -> bool {
-        // During a load nothing ends the samples of small kinds, and they must not keep a large kind from learning.
-        let is_unlimited = is_unlimited || self.loaders.load(Relaxed) > 0;
-        let has_room = |samples| (samples < SAMPLES_MAX || is_unlimited).then_some(samples + 1);
-        self.samples.try_update(Relaxed, Relaxed, has_room).is_ok()
+    pub fn admit_sample(&self, is_large: bool, is_eager: bool) -> bool {
+        let is_unlimited = is_eager || (is_large && self.has_loaders());
+        let samples_max = if is_large { LARGE_KINDS_SAMPLES_MAX } else { SAMPLES_MAX };
+        let has_room = |samples| (samples < samples_max || is_unlimited).then_some(samples + 1);
+        let is_admitted = self.samples.try_update(Relaxed, Relaxed, has_room).is_ok();
+        if !is_admitted && !self.has_refused.load(Relaxed) {
+            self.has_refused.store(true, Relaxed);
+        }
+        is_admitted
+    }
+
+    /// Whether a sample was refused since the last call.
+    pub fn take_refusal(&self) -> bool {
+        self.has_refused.swap(false, Relaxed)
+    }
+
+    pub fn has_loaders(&self) -> bool {
+        self.loaders.load(Relaxed) > 0
     }
 
     pub fn drop_sample(&self) {
@@ -58,7 +74,7 @@ impl Desk {
     pub fn poll_lesson(&self, learner: &Waker) -> Poll<Lesson> {
         let mut queue = lock(&self.queue);
         queue.learner = Some(learner.clone());
-        if self.loaders.load(Relaxed) > 0 {
+        if self.has_loaders() {
             return Poll::Pending;
         }
         queue.lessons.pop_front().map_or(Poll::Pending, Poll::Ready)

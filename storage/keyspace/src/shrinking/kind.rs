@@ -18,7 +18,14 @@ const PREFIX_BYTES_MAX: usize = 64;
 /// A kind that is only counted sees one key in so many.
 const COUNTED_SHARE: usize = 16;
 /// A kind is sampled after so many bytes. With much less, the table would take what it saves.
-const FIRST_WAIT_BYTES: usize = 192 << 10;
+const FIRST_WAIT_BYTES: usize = 384 << 10;
+/// Each key or node from so many bytes on is counted. If one stood for many, a few large values would pass for a large kind.
+pub(super) const ALWAYS_COUNTED_BYTES: usize = 3 << 10;
+/// Beside a kind with so many plain bytes, a sample is small.
+const LARGE_BYTES: usize = 1 << 20;
+/// A resting table is tried on so many bytes of each counted key. It wakes when so many keys in a row suit it.
+const PROBED_BYTES: usize = 128;
+const WAKING_KEYS: u32 = 8;
 /// A table that does well is compared with a new one after so many bytes, and then less and less often.
 const REVIEW_WAIT_BYTES: usize = 64 << 20;
 const WAIT_BYTES_MAX: usize = 1 << 30;
@@ -61,6 +68,14 @@ impl Offer<'_> {
     fn is_node(&self) -> bool {
         self.key.is_empty()
     }
+
+    fn bytes(&self) -> usize {
+        self.key.len() + self.text.len()
+    }
+
+    pub fn is_always_counted(&self) -> bool {
+        self.is_node() || self.bytes() >= ALWAYS_COUNTED_BYTES
+    }
 }
 
 /// Whether this is one of the keys or nodes that stand for the others. The bits decide no key's place.
@@ -91,7 +106,14 @@ pub(super) struct Kind {
     /// Tells it from an earlier kind with the same id, whose lesson may still come back.
     pub serial: u64,
     pub shape: Shape,
-    pub table: Option<Arc<Table>>,
+    table: Option<Arc<Table>>,
+    /// The table saves nothing on the latest keys, so they do not get it. The number is of the keys in a row that have suited it since.
+    rest: Option<u32>,
+    /// About the bytes that were written, and the plain ones that the latest walk has found.
+    new_bytes: usize,
+    walked_bytes: usize,
+    /// The most that an earlier walk has found.
+    found_bytes: usize,
     /// A load brings one list or stream after the other, and they may differ. So a node gets whichever table suits it, from these too.
     former_tables: Vec<Arc<Table>>,
     has_nodes: bool,
@@ -110,6 +132,10 @@ impl Kind {
             serial,
             shape,
             table: None,
+            rest: None,
+            new_bytes: 0,
+            walked_bytes: 0,
+            found_bytes: 0,
             former_tables: Vec::new(),
             has_nodes: false,
             stage: Stage::Waiting { bytes_left: FIRST_WAIT_BYTES },
@@ -120,13 +146,14 @@ impl Kind {
         }
     }
 
+    /// The table that a key may get.
+    pub fn table(&self) -> Option<&Arc<Table>> {
+        self.table.as_ref().filter(|_| self.rest.is_none())
+    }
+
     /// The tables that a node may get, the latest first.
     pub fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
         self.table.iter().chain(&self.former_tables)
-    }
-
-    fn has_had_no_lesson(&self) -> bool {
-        self.table.is_none() && self.setbacks == 0
     }
 
     pub fn is_sampling(&self) -> bool {
@@ -135,29 +162,53 @@ impl Kind {
 
     /// Whether it wants to see every key. Otherwise some are enough to count.
     pub fn is_busy(&self) -> bool {
-        self.table.is_some() || self.is_sampling()
+        self.table().is_some() || self.is_sampling()
     }
 
-    /// How many bytes it lacks for its first sample, unless it is past that.
-    pub fn lacking_bytes(&self) -> Option<usize> {
+    /// How readily it gives its slot to a new kind, if at all: by the bytes that it lacks for a sample. One that had a setback would
+    /// forget that, so it comes last.
+    pub fn readiness_to_go(&self) -> Option<(bool, usize)> {
         let Stage::Waiting { bytes_left } = self.stage else { return None };
-        self.has_had_no_lesson().then_some(bytes_left)
+        self.table.is_none().then_some((self.setbacks == 0, bytes_left.saturating_sub(self.walked_bytes)))
+    }
+
+    /// Whether it is known to have many plain bytes. Outside a load, new keys may only replace old ones.
+    pub fn is_large(&self, is_loading: bool) -> bool {
+        (if is_loading { self.new_bytes } else { self.walked_bytes }) >= LARGE_BYTES
+    }
+
+    /// A walk over all keys begins.
+    pub fn forget_walk(&mut self) {
+        self.found_bytes = self.found_bytes.max(std::mem::take(&mut self.walked_bytes));
     }
 
     /// Counts an offer. Returns whether a sample is due.
     pub fn count(&mut self, offer: &Offer<'_>, saving: Saving) -> bool {
-        let bytes = (offer.key.len() + offer.text.len()) * if self.is_busy() { 1 } else { COUNTED_SHARE };
+        let bytes = offer.bytes() * if self.is_busy() || offer.is_always_counted() { 1 } else { COUNTED_SHARE };
         self.has_nodes |= offer.is_node();
-        if offer.is_new && saving != Saving::Any {
+        if self.rest.is_some() {
+            self.probe(offer);
+        } else if offer.is_new && saving != Saving::Any {
             self.try_table(bytes, offer.is_node());
         }
-        // Otherwise each walk would bring the next lesson nearer, and that would call for a walk.
-        let counts = offer.is_new || self.has_had_no_lesson();
+        let counted = if offer.is_new { &mut self.new_bytes } else { &mut self.walked_bytes };
+        *counted = counted.saturating_add(bytes);
+        // Each setback needs a larger find, so the same keys do not call for one lesson after another.
+        let is_found = self.table().is_none() && self.walked_bytes >> (3 * self.setbacks) >= FIRST_WAIT_BYTES;
         let Stage::Waiting { bytes_left } = &mut self.stage else { return false };
-        if counts {
+        if offer.is_new {
             *bytes_left = bytes_left.saturating_sub(bytes);
         }
-        *bytes_left == 0 || (saving == Saving::Any && self.reviews < 3)
+        *bytes_left == 0 || is_found || (saving == Saving::Any && self.reviews < 3)
+    }
+
+    /// Wakes a resting table once keys suit it again. A burst of other data then costs no lesson.
+    fn probe(&mut self, offer: &Offer<'_>) {
+        let Some((table, suiting)) = self.table.as_ref().zip(self.rest) else { return };
+        let text = if offer.text.len() > offer.key.len() { offer.text } else { offer.key };
+        let length = text.len().min(PROBED_BYTES);
+        let suits = table.codebook.coded_length(&text[(text.len() - length) / 2..][..length]) <= length * 3 / 4;
+        self.rest = Some(if suits { suiting + 1 } else { 0 }).filter(|suiting| *suiting < WAKING_KEYS);
     }
 
     pub fn begin_sample(&mut self) {
@@ -197,6 +248,7 @@ impl Kind {
             serial: self.serial,
             shape: self.shape,
             sample,
+            kind_bytes: self.new_bytes.max(self.walked_bytes).max(self.found_bytes),
             rivals: self.tables().cloned().collect(),
             saving,
         })
@@ -205,13 +257,14 @@ impl Kind {
     /// Takes the result of its lesson.
     pub fn learn(&mut self, learned: Learned) {
         self.trial = Trial::default();
+        self.rest = self.rest.filter(|_| learned.table.is_none());
         if let Some(former) = learned.table.and_then(|table| self.table.replace(table)) {
             former.is_retired.store(true, Relaxed);
             self.former_tables.insert(0, former);
             self.former_tables.truncate(if self.has_nodes { FORMER_TABLES_MAX } else { 0 });
             self.unused_age = 0;
         }
-        if self.table.is_none() {
+        if self.table().is_none() {
             return self.set_back();
         }
         let bytes_left = REVIEW_WAIT_BYTES << self.reviews.min((WAIT_BYTES_MAX / REVIEW_WAIT_BYTES).ilog2());
@@ -223,6 +276,7 @@ impl Kind {
         if let Some(table) = self.table.take() {
             table.is_retired.store(true, Relaxed);
         }
+        self.rest = None;
         self.former_tables.clear();
         self.trial = Trial::default();
         self.unused_age = 0;
@@ -231,7 +285,7 @@ impl Kind {
     /// The next lesson comes soon, but later with each setback. So data that keeps changing costs little.
     fn set_back(&mut self) {
         // Each new sort of collection in a load is a setback.
-        let doublings = if self.has_nodes { self.setbacks } else { 3 * (self.setbacks + 1) };
+        let doublings = if self.has_nodes { self.setbacks } else { 2 + 3 * self.setbacks };
         let wait = FIRST_WAIT_BYTES.saturating_mul(2_usize.saturating_pow(doublings)).min(WAIT_BYTES_MAX);
         self.setbacks = self.setbacks.saturating_add(1).min(16);
         let bytes_left = if let Stage::Waiting { bytes_left } = self.stage { bytes_left } else { wait };
@@ -262,7 +316,8 @@ impl Kind {
         let is_useless = share < 256 / 16;
         // The next collection may suit the table again.
         if is_useless && !is_node {
-            self.retire_table();
+            self.rest = Some(0);
+            self.trial = Trial::default();
             self.set_back();
         } else if is_useless || share < self.trial.best_share * 2 / 3 {
             if !std::mem::replace(&mut self.trial.has_failed, true) {

@@ -13,6 +13,8 @@ pub struct Lesson {
     pub(super) serial: u64,
     pub(super) shape: Shape,
     pub(super) sample: Sample,
+    /// About the bytes of the whole kind.
+    pub(super) kind_bytes: usize,
     /// The kind's present tables.
     pub(super) rivals: Vec<Arc<Table>>,
     pub(super) saving: Saving,
@@ -32,7 +34,10 @@ impl Lesson {
     pub fn learn(self) -> Learned {
         let codebook = Codebook::learn(&self.sample);
         let before = self.coded_bytes(&Vec::from_iter(self.rivals.iter().map(|rival| &rival.codebook)));
-        let is_better = self.coded_bytes(&[&codebook]) <= self.saving.bytes_max(before);
+        let after = self.coded_bytes(&[&codebook]);
+        let saved_bytes = (self.kind_bytes / self.coded_bytes(&[]).max(1)).saturating_mul(before.saturating_sub(after));
+        let pays = saved_bytes >= codebook.bytes() || self.saving == Saving::Any;
+        let is_better = pays && after <= self.saving.bytes_max(before);
         let table = is_better.then(|| Table::new(codebook, self.shape)).flatten();
         Learned { kind: self.kind, serial: self.serial, table }
     }

@@ -68,6 +68,7 @@ pub struct Library {
     desk: Desk,
     /// Also those that only old values still use.
     tables: Mutex<Vec<Weak<Table>>>,
+    tables_made: AtomicUsize,
     has_tables: AtomicBool,
     wants_walk: AtomicBool,
     /// A kind has begun a sample or got a table. If that has ended by the time of the walk, there is none.
@@ -97,6 +98,7 @@ impl Library {
             claiming: Mutex::default(),
             desk: Desk::default(),
             tables: Mutex::default(),
+            tables_made: 0.into(),
             has_tables: false.into(),
             wants_walk: false.into(),
             kind_wants_walk: false.into(),
@@ -174,6 +176,20 @@ impl Library {
         self.wants_walk.swap(false, Relaxed) | (self.kind_wants_walk.swap(false, Acquire) && self.has_busy_kinds())
     }
 
+    /// A walk over all keys begins, which counts the plain ones anew.
+    pub fn begin_walk(&self) {
+        for slot in self.used_slots() {
+            if let Some(kind) = &mut *lock(&slot.kind) {
+                kind.forget_walk();
+            }
+        }
+    }
+
+    /// The number of tables that there ever were.
+    pub(super) fn tables_made(&self) -> usize {
+        self.tables_made.load(Relaxed)
+    }
+
     /// Whether a kind has a table or takes a sample. Otherwise a walk can shrink nothing.
     #[must_use]
     pub fn has_busy_kinds(&self) -> bool {
@@ -214,11 +230,12 @@ impl Library {
 
     /// Shows a kind something that could be shrunk. Then calls `take` for the kind, if there is one.
     pub(super) fn offer<R>(&self, name: KindName, offer: &Offer<'_>, take: impl FnOnce(&Kind) -> R) -> Option<R> {
-        let slot = self.slot_of(name.id).or_else(|| self.is_counted(offer.identity).then(|| self.claim(name))?)?;
+        let is_counted = offer.is_always_counted() || self.is_counted(offer.identity);
+        let slot = self.slot_of(name.id).or_else(|| is_counted.then(|| self.claim(name))?)?;
         let mut held = lock(&slot.kind);
         let kind =
             held.as_mut().filter(|kind| kind.id == name.id && kind.shape.type_name() == name.shape.type_name())?;
-        if kind.is_busy() || self.is_counted(offer.identity) {
+        if kind.is_busy() || is_counted {
             self.show(slot, kind, offer);
         }
         Some(take(kind))
@@ -226,7 +243,11 @@ impl Library {
 
     fn show(&self, slot: &Slot, kind: &mut Kind, offer: &Offer<'_>) {
         let saving = self.saving();
-        let begins_sample = kind.count(offer, saving) && self.desk.admit_sample(saving == Saving::Any);
+        let is_loading = self.desk.has_loaders();
+        // Loaders walk their shards again and again, and have counted these keys as new ones.
+        let begins_sample = (offer.is_new || !is_loading)
+            && kind.count(offer, saving)
+            && self.desk.admit_sample(kind.is_large(is_loading), saving == Saving::Any);
         if begins_sample {
             kind.begin_sample();
         }
@@ -235,7 +256,7 @@ impl Library {
         }
         slot.publish(kind);
         // New keys may be too few to fill the sample.
-        if begins_sample && kind.table.is_none() {
+        if begins_sample && kind.table().is_none() {
             self.kind_wants_walk.store(true, Release);
         }
     }
@@ -248,10 +269,11 @@ impl Library {
         if let Some(slot) = self.slot_of(name.id) {
             return Some(slot);
         }
-        let lack_of = |slot| {
-            Some((lock(&(slot as &Slot).kind).as_ref().map_or(Some(usize::MAX), |it| it.lacking_bytes())?, slot))
-        };
-        let (_, slot) = Self::ways_of(slots, name.id).iter().filter_map(lack_of).max_by_key(|(lack, _)| *lack)?;
+        let readiness_of =
+            |slot: &Slot| lock(&slot.kind).as_deref().map_or(Some((true, usize::MAX)), Kind::readiness_to_go);
+        let ways = Self::ways_of(slots, name.id).iter();
+        let (_, slot) =
+            ways.filter_map(|slot| Some((readiness_of(slot)?, slot))).max_by_key(|(readiness, _)| *readiness)?;
         let mut held = lock(&slot.kind);
         self.free(slot, &mut held);
         *serial += 1;
@@ -297,6 +319,10 @@ impl Library {
                 self.free(slot, &mut held);
             }
         }
+        // No further key of such a kind may ever be written.
+        if self.desk.take_refusal() {
+            self.ask_for_walk();
+        }
         self.recent_uses.clear();
         let mut tables = lock(&self.tables);
         tables.retain(|table| table.strong_count() > 0);
@@ -327,6 +353,7 @@ impl Library {
         if let Some(table) = &learned.table {
             let mut tables = lock(&self.tables);
             tables.push(Arc::downgrade(table));
+            self.tables_made.fetch_add(1, Relaxed);
             self.has_tables.store(true, Relaxed);
         }
         let has_new_table = learned.table.is_some();

@@ -25,6 +25,7 @@ mod walk;
 pub use lesson::{Learned, Lesson};
 pub use library::{Library, LibraryFigures, Loading};
 pub(crate) use part::Shrinker;
+pub(crate) use walk::LoadWalk;
 pub use walk::{ShrinkCursor, ShrinkWork};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

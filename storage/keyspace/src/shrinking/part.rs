@@ -6,7 +6,7 @@
 //! Some uses of shrunk keys are drawn by lot. A key that is drawn twice in a short time becomes *warm*: plain, for as long as it is in
 //! use. Keys in heavy use thus soon cost nothing, and no key needs a counter.
 
-use super::kind::Offer;
+use super::kind::{ALWAYS_COUNTED_BYTES, Offer};
 use super::library::{DATABASE_BYTES_MIN, Library};
 use crate::database::Database;
 use crate::occupied::Found;
@@ -32,9 +32,11 @@ struct WarmKey {
     /// Its access field when it was last looked at.
     access: u32,
     bytes: u32,
-    /// The table that it had. Its kind may have none by the time that it cools, or one for other data.
-    table: Option<Arc<Table>>,
+    table: FormerTable,
 }
+
+/// The table that a plain key had. Its kind may have none by the time that it shrinks again, or one for other data.
+type FormerTable = Option<Arc<Table>>;
 
 /// A part's state of shrinking.
 #[derive(Default)]
@@ -44,7 +46,7 @@ pub(crate) struct Shrinker {
     /// The number of the database.
     pub database: usize,
     /// The hash of the pending key.
-    pending: Option<u64>,
+    pending: Option<(u64, FormerTable)>,
     /// By hash. A key that has gone is forgotten at the next cooling.
     warm: BTreeMap<u64, WarmKey>,
     /// The uses of shrunk keys. Readers that share the shard count too, and may lose a count.
@@ -65,15 +67,25 @@ impl Shrinker {
     }
 
     /// Whether the next use makes the key with this hash warm. The count is scrambled, so that no rhythm of requests starves a key.
-    fn is_warming_due(&self, hash: u64) -> bool {
+    fn is_warming_due(&self, hash: u64, room: usize) -> bool {
         let drawn = self.uses.load(Relaxed).wrapping_add(1).wrapping_mul(0x9e37_79b1);
         let drawn = (drawn ^ drawn >> 15).wrapping_mul(0x85eb_ca6b) >> 16;
         drawn.is_multiple_of(Knob::WarmingUses.or(WARMING_USES))
-            && self.library().is_some_and(|it| it.warm_bytes_max.load(Relaxed) > 0 && it.recent_uses.note(hash))
+            && self.library().is_some_and(|library| room > 0 && library.recent_uses.note(hash))
     }
 
     fn count_use(&self) {
         self.uses.store(self.uses.load(Relaxed).wrapping_add(1), Relaxed);
+    }
+
+    /// Notes that a key takes so many bytes more while it is in use.
+    fn add_warm(&mut self, hash: u64, access: u32, bytes: usize, table: FormerTable) {
+        let bytes = bytes + self.forget_warm(hash).map_or(WARM_KEY_BYTES, |key| key.bytes as usize);
+        let key = WarmKey { access, bytes: bytes.try_into().unwrap_or(u32::MAX), table };
+        if let Some(library) = self.library() {
+            library.warm_bytes.fetch_add(key.bytes as usize, Relaxed);
+        }
+        self.warm.insert(hash, key);
     }
 
     fn forget_warm(&mut self, hash: u64) -> Option<WarmKey> {
@@ -111,7 +123,7 @@ impl Shrinker {
             (!parts.key.is_empty()).then_some(())?;
             let offer = Offer { key: parts.key, text: parts.text, identity: hash, is_new };
             let name = library.name_of(self.database, parts.shape, parts.key);
-            let table = library.offer(name, &offer, |kind| kind.table.clone())??;
+            let table = library.offer(name, &offer, |kind| kind.table().cloned())??;
             entry.to_shrunk(parts, table, library.saving())
         })
     }
@@ -131,33 +143,58 @@ impl Database {
         self.shrinker.library().is_some_and(|library| library.is_on_for(self.bytes))
     }
 
+    /// What the warm keys of the whole node may take. Where users have limits, a read must not use them up.
+    fn warm_bytes_max(&self) -> usize {
+        let library = self.shrinker.library().filter(|_| self.prefix_sizes.is_none());
+        library.map_or(0, |library| library.warm_bytes_max.load(Relaxed))
+    }
+
     /// Whether the kind of a plain entry wants to see it.
     #[inline]
     pub(super) fn is_wanted(&self, entry: EntryRef<'_>, hash: u64) -> bool {
         let Some((library, shape)) = self.shrinker.library().zip(entry.shape()) else { return false };
         library.wants(library.name_of(self.shrinker.database, shape, entry.key()), hash)
+            || entry.memory() >= ALWAYS_COUNTED_BYTES
             || entry.collection().is_some_and(|collection| collection.has_nodes())
     }
 
     /// An entry is about to be added. Returns whether it is pending now.
     #[inline]
     pub(crate) fn note_new_entry(&mut self, entry: EntryRef<'_>, hash: u64) -> bool {
+        if entry.collection().is_some_and(|collection| collection.has_nodes()) {
+            self.note_new_nodes(entry.memory());
+        }
         let is_pending = self.shrinks() && self.is_wanted(entry, hash);
         if is_pending {
-            self.make_pending(hash);
+            self.make_pending(hash, None);
         }
         is_pending
     }
 
+    /// A whole list or stream has come at once. No further key may ever follow it.
+    #[cold]
+    fn note_new_nodes(&self, bytes: usize) {
+        if let Some(library) = self.shrinker.library().filter(|it| it.is_on() && bytes >= DATABASE_BYTES_MIN) {
+            library.ask_for_walk();
+        }
+    }
+
+    /// A key has come from another name or database, where it had `table`. That needs no room, so it must not grow for good.
+    pub fn note_moved(&mut self, key: &Key<'_>, table: Arc<Table>) {
+        self.shrinker.pending.take_if(|(hash, _)| *hash == key.hash);
+        self.make_pending(key.hash, Some(table));
+        self.shrink_if_eager();
+    }
+
     /// Shrinks the key that was pending, which may have the same hash. So the caller's key must not be plain yet.
-    fn make_pending(&mut self, hash: u64) {
+    fn make_pending(&mut self, hash: u64, former: FormerTable) {
         self.shrink_pending();
-        self.shrinker.pending = Some(hash);
+        self.shrinker.pending = Some((hash, former));
     }
 
     pub(super) fn shrink_pending(&mut self) {
-        if let Some(hash) = self.shrinker.pending.take() {
-            self.shrink_by_hash(hash, true);
+        if let Some((hash, former)) = self.shrinker.pending.take() {
+            self.shrink_again(hash, true, former);
         }
     }
 
@@ -198,6 +235,9 @@ impl Database {
         is_new: bool,
     ) -> Option<NodeCursor> {
         let is_wanted = self.shrinks();
+        if cursor == 0 {
+            self.shrinker.forget_warm(key.hash);
+        }
         let mut entry = self.found(key)?.plain()?;
         let mut collection = entry.borrow_collection()?;
         let shrink = |collection: &mut Collection, shrink: &mut NodeShrinker<'_>| {
@@ -223,7 +263,19 @@ impl Database {
         }
     }
 
-    /// Shrinks the nodes that an edit has closed. Its collection is out of its entry.
+    /// Lets the nodes that an edit has expanded stay plain while their key is in use, if there is room.
+    #[cold]
+    pub(crate) fn keep_expanded_nodes(&mut self, hash: u64, access: u32, collection: &mut Collection) {
+        collection.leave_expanded(|bytes| {
+            let fits = self.shrinker.library().is_some_and(|it| it.warm_bytes() + bytes <= self.warm_bytes_max());
+            if fits {
+                self.shrinker.add_warm(hash, access, bytes, None);
+            }
+            fits
+        });
+    }
+
+    /// Shrinks the nodes that an edit has closed, or expanded without such room. Its collection is out of its entry.
     #[cold]
     pub(crate) fn shrink_closed_nodes(&self, key: &[u8], collection: &mut Collection) {
         // A lone short queue would pay for each element, and save little.
@@ -236,7 +288,7 @@ impl Database {
     /// so that the key can become warm.
     #[must_use]
     pub fn note_shared_use(&self, hash: u64) -> bool {
-        let is_due = self.shrinker.is_warming_due(hash);
+        let is_due = self.shrinker.is_warming_due(hash, self.warm_bytes_max());
         if !is_due {
             self.shrinker.count_use();
         }
@@ -245,9 +297,9 @@ impl Database {
 
     /// Counts a use of a shrunk key. Returns whether the key is to become warm, and makes room for that.
     pub(crate) fn note_use(&mut self, hash: u64) -> bool {
-        let is_due = self.shrinker.is_warming_due(hash);
+        let is_due = self.shrinker.is_warming_due(hash, self.warm_bytes_max());
         self.shrinker.count_use();
-        let is_full = |library: &Library| library.warm_bytes() >= library.warm_bytes_max.load(Relaxed);
+        let is_full = |library: &Library| library.warm_bytes() >= self.warm_bytes_max();
         if !is_due || !self.shrinker.library().is_some_and(is_full) {
             return is_due;
         }
@@ -258,11 +310,15 @@ impl Database {
         true
     }
 
-    /// Shrinks a warm key, with its former table if that of its kind does not serve.
     fn end_warmth(&mut self, hash: u64) {
         let former = self.shrinker.forget_warm(hash).and_then(|key| key.table);
-        self.shrink_by_hash(hash, false);
-        let Some(table) = former.filter(|_| self.shrinks()) else { return };
+        self.shrink_again(hash, false, former);
+    }
+
+    /// Shrinks a key, with its former table if that of its kind does not serve.
+    fn shrink_again(&mut self, hash: u64, is_new: bool, former: FormerTable) {
+        self.shrink_by_hash(hash, is_new);
+        let Some(table) = former.filter(|_| self.shrinker.library().is_some_and(Library::is_on)) else { return };
         let Some(mut found) = self.found_by_hash(hash, |entry| !entry.is_shrunk()) else { return };
         let entry = found.stored().assume_plain();
         let shrunk = entry.with_shrinkable(|parts| {
@@ -293,21 +349,17 @@ impl Found<'_> {
     /// Lets `expand` make the shrunk entry plain. The key is then warm, or else pending.
     pub(crate) fn make_plain(&mut self, is_warm: bool, expand: impl FnOnce(&mut Self)) {
         let hash = self.hash();
+        let table = self.stored().shared_table();
         if !is_warm {
-            self.database_mut().make_pending(hash);
+            self.database_mut().make_pending(hash, table);
+            return expand(self);
         }
         let shrunk_bytes = self.stored().memory();
-        let table = is_warm.then(|| self.stored().shared_table()).flatten();
         expand(self);
-        if is_warm {
-            let bytes = self.stored().memory().saturating_sub(shrunk_bytes) + WARM_KEY_BYTES;
-            let key = WarmKey { access: self.stored().access(), bytes: bytes.try_into().unwrap_or(u32::MAX), table };
-            let shrinker = &mut self.database_mut().shrinker;
-            shrinker.forget_warm(hash);
-            if let Some(library) = shrinker.library() {
-                library.warm_bytes.fetch_add(key.bytes as usize, Relaxed);
-            }
-            shrinker.warm.insert(hash, key);
-        }
+        let (access, bytes) = (self.stored().access(), self.stored().memory().saturating_sub(shrunk_bytes));
+        let shrinker = &mut self.database_mut().shrinker;
+        // An earlier key with this hash may have gone.
+        shrinker.forget_warm(hash);
+        shrinker.add_warm(hash, access, bytes, table);
     }
 }

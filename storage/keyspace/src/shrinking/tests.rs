@@ -70,6 +70,7 @@ impl Keyspace {
     }
 
     fn walk(&mut self, cools: bool, visits_all: bool) {
+        self.library().begin_walk();
         let mut cursor = ShrinkCursor::new(ShrinkWork { cools, visits_all });
         while self.shard.shrink(&mut cursor) {}
         self.shard.audit().unwrap();
@@ -217,12 +218,14 @@ fn small_kinds_do_not_keep_a_large_one_from_learning_during_a_load() {
     let _loading = super::Loading::begin(keyspace.library());
     keyspace.fill(0, "filler", 0..3000, noise);
     for kind in 0..10 {
-        keyspace.fill(0, &format!("small{kind}"), 0..1600, order);
+        keyspace.fill(0, &format!("small{kind}"), 0..3000, order);
     }
-    keyspace.fill(0, "large", 0..4000, order);
+    keyspace.fill(0, "large", 0..10_000, order);
     keyspace.library().learn_now();
-    keyspace.fill(0, "large", 4000..8000, order);
-    assert!(keyspace.plain_keys(0, "large") <= 4001);
+    keyspace.fill(0, "large", 10_000..14_000, order);
+    assert!(keyspace.plain_keys(0, "large") <= 10_001);
+    keyspace.shard.shrink_early_keys();
+    assert_eq!(keyspace.plain_keys(0, "large"), 0);
 }
 
 #[test]
@@ -252,4 +255,43 @@ fn a_table_that_fails_at_once_calls_for_no_walk() {
     keyspace.fill(0, "item", 0..ENOUGH, order);
     keyspace.fill(0, "item", ENOUGH..ENOUGH + 2000, noise);
     assert_eq!((keyspace.lessons, keyspace.library().take_wish_for_walk()), (1, false));
+}
+
+#[test]
+fn many_small_kinds_take_few_samples_during_a_load() {
+    let mut keyspace = Keyspace::new();
+    let _loading = super::Loading::begin(keyspace.library());
+    for kind in 0..30 {
+        keyspace.fill(0, &format!("small{kind}"), 0..4500, order);
+    }
+    keyspace.library().learn_now();
+    assert!((1..=8).contains(&keyspace.library().figures().tables));
+}
+
+#[test]
+fn large_values_with_prefixes_of_their_own_keep_no_kind_from_learning() {
+    let mut keyspace = Keyspace::new();
+    for user in 0..600 {
+        keyspace.fill(0, &user.to_string(), 0..1, |number| noise(number).repeat(80));
+    }
+    for _ in 0..10 {
+        keyspace.walk(false, true);
+    }
+    keyspace.fill(0, "order", 0..ENOUGH, order);
+    keyspace.walk(false, true);
+    assert_eq!(keyspace.plain_keys(0, "order"), 0);
+}
+
+#[test]
+fn a_table_serves_again_after_each_burst_of_noise() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "item", 0..ENOUGH, order);
+    keyspace.walk(false, true);
+    for round in 1..=4 {
+        let start = 2 * round * ENOUGH;
+        keyspace.fill(0, "item", start..start + 2000, noise);
+        let before = keyspace.plain_keys(0, "item");
+        keyspace.fill(0, "item", start + ENOUGH..start + 2 * ENOUGH, order);
+        assert!(keyspace.plain_keys(0, "item") - before < ENOUGH / 4, "round {round}");
+    }
 }

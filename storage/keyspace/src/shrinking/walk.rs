@@ -1,5 +1,6 @@
 //! Walks a shard in small steps, and shrinks what should not be plain. That is no change of the data.
 
+use super::library::Library;
 use crate::database::Database;
 use crate::shard::Shard;
 use simurgh_values::entry::StoredRef;
@@ -46,6 +47,13 @@ impl ShrinkCursor {
     fn at(work: ShrinkWork, database: usize) -> Self {
         Self { work, database, warm: Some(0), slot: 0, position: 0, collections: Vec::new(), inside: 0 }
     }
+}
+
+/// The state of a shard after the last walk of its loader.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LoadWalk {
+    tables_made: usize,
+    bytes: usize,
 }
 
 fn is_straggler(entry: StoredRef<'_>) -> bool {
@@ -95,6 +103,18 @@ impl Database {
 }
 
 impl Shard {
+    /// Shrinks the keys that a loader has added before their tables. Later keys then use their memory, and a full node fits when it
+    /// begins to serve. The shard grows by a quarter between two such walks, so together they cost little.
+    pub fn shrink_early_keys(&mut self) {
+        let Some(tables_made) = self.databases.open().1.shrinker.library().map(Library::tables_made) else { return };
+        if tables_made == self.load_walk.tables_made || self.bytes() < self.load_walk.bytes / 4 * 5 {
+            return;
+        }
+        let mut cursor = ShrinkCursor::new(ShrinkWork { cools: false, visits_all: true });
+        while self.shrink(&mut cursor) {}
+        self.load_walk = LoadWalk { tables_made, bytes: self.bytes() };
+    }
+
     /// Takes a step. Returns false at the end of the shard.
     pub fn shrink(&mut self, cursor: &mut ShrinkCursor) -> bool {
         let Some((number, _)) = self.databases.used_from(cursor.database).next() else { return false };

@@ -12,7 +12,31 @@ use crate::shrinking::NodeShrinker;
 /// A change in the middle splits and merges nodes within this distance.
 const CHANGE_REACH: usize = 3;
 
+/// Inner nodes that were compressed before a change.
+#[derive(Clone, Debug)]
+pub(super) struct ExpandedNodes {
+    /// The lowest and the highest index.
+    first: usize,
+    last: usize,
+    /// What they take more now.
+    pub bytes: usize,
+}
+
 impl Quicklist {
+    /// A change is about to expand the compressed node at `index`.
+    #[cold]
+    pub fn note_expansion(&mut self, index: usize) {
+        if index == 0 || index + 1 == self.nodes.len() {
+            return;
+        }
+        let node = &self.nodes[index];
+        let nodes =
+            self.expanded.get_or_insert_with(|| Box::new(ExpandedNodes { first: index, last: index, bytes: 0 }));
+        nodes.first = nodes.first.min(index);
+        nodes.last = nodes.last.max(index);
+        nodes.bytes += node.size().map_or(0, |(bytes, _)| bytes.saturating_sub(node.bytes()));
+    }
+
     /// Compresses the node that a new node at this end has moved inwards.
     #[inline]
     pub fn compress_behind(&mut self, end: ListEnd, limit: ListLimit) {
@@ -45,25 +69,28 @@ impl Quicklist {
     #[inline]
     pub fn expand_ends(&mut self, limit: ListLimit) {
         for distance in 0..limit.depth.min(self.nodes.len().div_ceil(2)) {
-            self.expanded(distance);
-            self.expanded(self.nodes.len() - 1 - distance);
+            self.recode(distance, ListNode::expand);
+            self.recode(self.nodes.len() - 1 - distance, ListNode::expand);
         }
     }
 
     /// Expands the node at `index`, and returns it.
     pub fn expanded(&mut self, index: usize) -> &ListNode {
         if self.nodes[index].is_compressed() {
+            self.note_expansion(index);
             self.recode(index, ListNode::expand);
         }
         &self.nodes[index]
     }
 
-    /// Offers to `shrink` the nodes that pushes have moved inwards.
+    /// Offers to `shrink` the nodes that pushes have moved inwards, and those that changes have expanded.
     pub fn shrink_closed_nodes(&mut self, shrink: &mut NodeShrinker<'_>) {
         let last = self.nodes.len().saturating_sub(1);
         let front = 1..last.min(1 + std::mem::take(&mut self.pushed_front) as usize);
         let back = last.saturating_sub(std::mem::take(&mut self.pushed_back) as usize).max(front.end).max(1)..last;
-        for index in front.chain(back) {
+        let around =
+            |it: Box<ExpandedNodes>| it.first.saturating_sub(CHANGE_REACH).max(1)..last.min(it.last + CHANGE_REACH);
+        for index in front.chain(back).chain(self.expanded.take().map_or(0..0, around)) {
             self.recode(index, |node| node.shrink(shrink));
         }
     }

@@ -67,7 +67,13 @@ impl List {
 
     #[inline]
     pub(crate) fn has_closed_nodes(&self) -> bool {
-        matches!(self.0.get(), PackedForm::Large(list) if list.pushed_front | list.pushed_back > 0)
+        matches!(self.0.get(), PackedForm::Large(list) if list.pushed_front | list.pushed_back > 0 || list.expanded.is_some())
+    }
+
+    pub(crate) fn leave_expanded(&mut self, may_stay: impl FnOnce(usize) -> bool) {
+        if let PackedForm::Large(list) = self.0.get_mut() {
+            list.expanded.take_if(|nodes| may_stay(nodes.bytes));
+        }
     }
 
     pub(crate) fn shrink_closed_nodes(&mut self, shrink: &mut NodeShrinker<'_>) {

@@ -9,6 +9,7 @@
 //! merged as in Redis, since `OBJECT ENCODING` shows whether there is one node or more.
 
 use super::ListEnd;
+use super::compression::ExpandedNodes;
 use super::handover::ListHandover;
 use super::limit::ListLimit;
 use super::node::{ListNode, NodeIter, NodeRef, position};
@@ -39,6 +40,8 @@ pub(super) struct Quicklist {
     /// The nodes that pushes have added at each end since the keyspace last shrank the ones behind them.
     pub pushed_front: u32,
     pub pushed_back: u32,
+    /// The inner nodes that changes have expanded since then.
+    pub expanded: Option<Box<ExpandedNodes>>,
     /// The state of a snapshot that has not finished this structure.
     pub unsaved: HandoverSlot<ListHandover>,
 }
@@ -160,6 +163,9 @@ impl Quicklist {
     /// Changes a node and brings counts up to date; an emptied one goes.
     fn change<R>(&mut self, index: usize, with: impl FnOnce(&mut ListNode) -> R) -> R {
         self.hand_over(index);
+        if self.nodes[index].is_compressed() {
+            self.note_expansion(index);
+        }
         let node = &mut self.nodes[index];
         self.count -= node.len();
         self.bytes -= node.bytes();
@@ -308,6 +314,9 @@ impl Quicklist {
         let (Some(one), Some(other)) = (size(index), size(index + 1)) else { return false };
         if !limit.may_merge(one, other) {
             return false;
+        }
+        if self.nodes[index + 1].is_compressed() {
+            self.note_expansion(index + 1);
         }
         let next = self.remove_node(index + 1).and_then(ListNode::into_list).unwrap_or_default();
         self.change(index, |node| node.change(other.1 as isize, |list| list.append(&next)));

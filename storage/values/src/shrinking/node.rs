@@ -73,7 +73,7 @@ impl Collection {
         }
     }
 
-    /// Whether new nodes have made others inner ones since [`Collection::shrink_closed_nodes`].
+    /// Whether new nodes have made others inner ones since [`Collection::shrink_closed_nodes`], or changes have expanded inner ones.
     #[must_use]
     #[inline]
     pub fn has_closed_nodes(&self) -> bool {
@@ -84,7 +84,16 @@ impl Collection {
         }
     }
 
-    /// Offers those nodes to `shrink`.
+    /// Leaves the expanded ones out of those nodes, if `may_stay` accepts the bytes that they take more.
+    pub fn leave_expanded(&mut self, may_stay: impl FnOnce(usize) -> bool) {
+        match self {
+            Self::List(list) => list.leave_expanded(may_stay),
+            Self::Stream(stream) => stream.entries.leave_expanded(may_stay),
+            Self::Hash(_) | Self::Set(_) | Self::SortedSet(_) | Self::Extension(_) => {}
+        }
+    }
+
+    /// Offers the others to `shrink`.
     pub fn shrink_closed_nodes(&mut self, shrink: &mut NodeShrinker<'_>) {
         match self {
             Self::List(list) => list.shrink_closed_nodes(shrink),

@@ -71,6 +71,14 @@ fn cursor_behind(id: StreamId) -> Option<u128> {
     (u128::from(id.ms) << 64 | u128::from(id.seq)).checked_add(1)
 }
 
+/// Inner nodes that were shrunk before a change.
+#[derive(Clone, Debug, Default)]
+struct ExpandedNodes {
+    ids: Vec<StreamId>,
+    /// What they take more now.
+    bytes: usize,
+}
+
 /// A stream's entries, and the counters that outlive deleted ones.
 #[derive(Clone, Debug, Default)]
 pub struct Entries {
@@ -79,6 +87,8 @@ pub struct Entries {
     last_read: LastRead,
     /// The nodes that appends have added since the keyspace last shrank the ones before them.
     appended_nodes: u32,
+    /// The inner nodes that changes have expanded since then.
+    expanded: Option<Box<ExpandedNodes>>,
     pub(super) pages: Option<Box<PageTree>>,
     pub(super) length: u64,
     pub(super) first_id: StreamId,
@@ -106,16 +116,28 @@ impl Entries {
 
     #[inline]
     pub(crate) fn has_closed_nodes(&self) -> bool {
-        self.appended_nodes > 0
+        self.appended_nodes > 0 || self.expanded.is_some()
     }
 
-    /// Offers to `shrink` the nodes that appends have moved inwards. The first one stays plain for trims.
+    pub(crate) fn leave_expanded(&mut self, may_stay: impl FnOnce(usize) -> bool) {
+        self.expanded.take_if(|nodes| may_stay(nodes.bytes));
+    }
+
+    /// Offers to `shrink` the nodes that appends have moved inwards, and those that changes have expanded. The first one stays plain
+    /// for trims.
     pub(crate) fn shrink_closed_nodes(&mut self, shrink: &mut NodeShrinker<'_>) {
         let count = std::mem::take(&mut self.appended_nodes) as usize;
         for node in self.nodes.values_mut().skip(1).rev().skip(PLAIN_LAST_NODES).take(count) {
             self.bytes -= node.bytes();
             node.shrink(shrink);
             self.bytes += node.bytes();
+        }
+        for id in self.expanded.take().into_iter().flat_map(|nodes| nodes.ids) {
+            if let Some(node) = self.nodes.get_mut(&id) {
+                self.bytes -= node.bytes();
+                node.shrink(shrink);
+                self.bytes += node.bytes();
+            }
         }
     }
 
@@ -205,10 +227,17 @@ impl Entries {
             return tree.change_leaf(Place::Key(&master.to_bytes()), |leaf, _| edit(leaf.node_mut()));
         }
         self.hand_over(master);
+        let is_first = self.nodes.first_key_value().is_some_and(|(first, _)| *first == master);
         let node = self.nodes.get_mut(&master).expect("it was just found");
         let before = node.bytes();
+        let was_shrunk = matches!(node, StoredNode::Shrunk(_));
         self.last_read.forget();
         let list = node.expanded();
+        if was_shrunk && !is_first {
+            let nodes = self.expanded.get_or_insert_default();
+            nodes.ids.push(master);
+            nodes.bytes += list.bytes().saturating_sub(before);
+        }
         edit(list);
         self.bytes = self.bytes - before + list.bytes();
         if node::counts(list).valid == 0 {

@@ -167,6 +167,7 @@ impl LoadWorker {
             WorkerMessage::Lend(answer) => _ = answer.send(std::mem::take(&mut self.share.shards)),
             WorkerMessage::Return(shards) => self.take(shards),
         }
+        self.share.shards.iter_mut().for_each(Shard::shrink_early_keys);
         Ok(())
     }
 
