@@ -3,7 +3,7 @@
 use super::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
-    ask, ask_ok, assert_has, connect, info_number, peak_megabytes, start, wait_for_reply, wait_until,
+    ask, ask_ok, assert_has, connect, info_number, peak_megabytes, start, wait_for_info, wait_for_reply, wait_until,
 };
 use std::io::Write;
 use std::net::TcpStream;
@@ -174,6 +174,25 @@ fn scripts_that_add_little_do_not_overfill_the_container() {
         assert!(peak < LIMIT_MEBIBYTES, "a peak of {peak} MiB after {script}");
         assert_eq!(ask(&mut client, &["EVAL", "return redis.call('DEL', 'small:1')", "0"]), "1");
     }
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn a_full_cache_with_a_large_backlog_keeps_small_transactions_whole() {
+    let mut site = container(VERSION_2);
+    let cache = "--maxmemory 1gb --maxmemory-policy allkeys-lru --repl-backlog-size 36mb --repl-diskless-sync-delay 0";
+    let mut client = site.start(&format!("--threads 2 --appendonly no --string-compression no {cache}"));
+    let replica = start(&["--appendonly", "no", "--replicaof", "127.0.0.1", &site.address.port().to_string()]);
+    wait_for_info(&mut connect(&replica), "master_link_status", "up");
+    let value = "v".repeat(100_000);
+    for key in 0..2500 {
+        ask_ok(&mut client, &["SET", &key.to_string(), &value]);
+    }
+    assert!(info_number(&mut client, "allocator_active") > 240 << 20, "the pages are at the brink");
+    for request in ["MULTI", "DEL small", "SET small value"] {
+        ask_ok(&mut client, request);
+    }
+    assert!(!ask(&mut client, "EXEC").contains("OOM"));
 }
 
 #[test]

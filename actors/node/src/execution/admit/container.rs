@@ -1,7 +1,7 @@
 //! Stops a script or a transaction that would make the kernel kill its container.
 //!
-//! Such a request is admitted as a whole, and may then add any amount. One that has added much is stopped a little before the brink, so
-//! that the small requests beside it stay whole. At the brink all are stopped, because many small ones fill a container too.
+//! Such a request is admitted as a whole, and may then add any amount. It is stopped only at the brink, and only if it has added much
+//! itself. So the small requests beside it stay whole. They are judged once, at their first write, because many of them fill a container too.
 
 use super::{Verdict, refuse_if};
 use crate::client::Client;
@@ -10,8 +10,10 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits};
 use simurgh_protocol::config::ContainerMemory;
 use simurgh_storage::Shards;
 
-/// A large request leaves this part of the spare room to the small ones.
-const LEFT_PARTS: u64 = 4;
+/// A request is small while the allocator's pages have grown by less.
+const SMALL_BYTES_MAX: usize = 1 << 20;
+/// Small requests are refused once the data is beyond `maxmemory` by this part of the spare room. Eviction may lag by less.
+const EXCESS_PARTS: u64 = 4;
 /// While the data takes less than this part of the container, its holes cannot fill the rest.
 const HARMLESS_PARTS: u64 = 3;
 
@@ -46,9 +48,15 @@ fn has_filled(client: &mut Client, container: ContainerMemory, shards: &mut dyn 
     }
     // What the request has deleted or moved may be only holes, so its net growth says too little. The allocator knows.
     let page_bytes = gauge.needed_page_bytes(container);
-    let lowest = client.script.growth.lowest_page_bytes.get_or_insert(page_bytes);
+    let is_at_brink = (page_bytes + record_bytes) as u64 > container.brink_bytes();
+    let max = (client.live().config.max_memory_bytes + container.spare_bytes() / EXCESS_PARTS) as usize;
+    let growth = &mut client.script.growth;
+    let lowest = growth.lowest_page_bytes.get_or_insert_with(|| {
+        // Buffers for replicas may take the pages to the brink too, but a cache then goes on taking writes.
+        growth.began_overfull = is_at_brink && (gauge.used() > max || gauge.is_full_of_holes(max));
+        page_bytes
+    });
     *lowest = page_bytes.min(*lowest);
-    let is_large = (page_bytes - *lowest) as u64 > container.spare_bytes();
-    let left_bytes = if is_large { container.spare_bytes() / LEFT_PARTS } else { 0 };
-    (page_bytes + record_bytes) as u64 + left_bytes > container.brink_bytes() || added_bytes > gauge.room_in(container)
+    let is_small = page_bytes - *lowest < SMALL_BYTES_MAX;
+    (is_at_brink && (growth.began_overfull || !is_small)) || added_bytes > gauge.room_in(container)
 }
