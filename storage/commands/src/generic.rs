@@ -111,7 +111,7 @@ fn rename_to(cx: &mut Context<'_>, args: &Args<'_>, replace: bool) -> Result<boo
     let has_links =
         cx.peek_stored(&from).and_then(|entry| with_series(entry.plain()?, Series::has_links)) == Some(true);
     let links = has_links.then(|| Links::of(&mut Adapter::new(cx, args), from.bytes)).transpose()?;
-    let table = cx.peek_stored(&from).and_then(|entry| entry.shared_table());
+    let table = cx.database_of(&from).table_of(&from);
     let entry = cx.take(&from).ok_or(CommandError::NoSuchKey)?;
     cx.changed(&from);
     let new_type = entry.view().type_name();
@@ -145,7 +145,7 @@ pub fn move_key(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     }
     let key = cx.first_key(args);
     let is_possible = cx.touch(&key) && !cx.in_database(target, |cx| cx.touch(&key));
-    let table = cx.peek_stored(&key).and_then(|entry| entry.shared_table());
+    let table = cx.database_of(&key).table_of(&key);
     if is_possible && let Some(entry) = cx.take(&key) {
         cx.changed(&key);
         cx.in_database(target, |cx| cx.put(&key, entry));

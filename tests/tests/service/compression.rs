@@ -295,11 +295,11 @@ fn renamed_and_moved_keys_stay_shrunk() {
     for number in 0..1000 {
         ask_ok(&mut client, &format!("COPY customer:{number} customer:{number} DB 1"));
     }
-    let move_of = |number| match number % 2 {
-        0 => format!("RENAME order:{number} {number}:order"),
-        _ => format!("MOVE order:{number} 1"),
+    let moves_of = |number| match number % 2 {
+        0 => [format!("RENAME order:{number} {number}:old"), format!("RENAME {number}:old {number}:order")],
+        _ => [format!("RENAME order:{number} {number}:order"), format!("MOVE {number}:order 1")],
     };
-    assert_full_node_does_not_grow(&mut client, &Vec::from_iter((0..ORDERS / 3).map(move_of)));
+    assert_full_node_does_not_grow(&mut client, &Vec::from_iter((0..ORDERS / 3).flat_map(moves_of)));
 }
 
 #[test]
@@ -313,7 +313,10 @@ fn edited_nodes_of_a_full_server_shrink_again() {
         ask_ok(&mut client, &format!("RPUSH queue {number}:{note}"));
     }
     wait_for_a_third(&mut client);
-    let deletions = |number| [format!("XDEL events {number}-0"), format!("LREM queue 1 {number}:{note}")];
+    // The new kinds have no table.
+    ask_ok(&mut client, "RENAME events 1:events");
+    ask_ok(&mut client, "RENAME queue 1:queue");
+    let deletions = |number| [format!("XDEL 1:events {number}-0"), format!("LREM 1:queue 1 {number}:{note}")];
     assert_full_node_does_not_grow(&mut client, &Vec::from_iter((1..ELEMENTS / 2).step_by(29).flat_map(deletions)));
 }
 

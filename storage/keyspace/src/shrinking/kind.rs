@@ -23,8 +23,9 @@ const FIRST_WAIT_BYTES: usize = 384 << 10;
 pub(super) const ALWAYS_COUNTED_BYTES: usize = 3 << 10;
 /// Beside a kind with so many plain bytes, a sample is small.
 const LARGE_BYTES: usize = 1 << 20;
-/// A resting table is tried on so many bytes of each counted key. It wakes when so many keys in a row suit it.
+/// A resting table is tried on so many bytes of some keys. It wakes when so many of them in a row suit it.
 const PROBED_BYTES: usize = 128;
+const PROBED_SHARE: usize = 4 * COUNTED_SHARE;
 const WAKING_KEYS: u32 = 8;
 /// A table that does well is compared with a new one after so many bytes, and then less and less often.
 const REVIEW_WAIT_BYTES: usize = 64 << 20;
@@ -78,10 +79,16 @@ impl Offer<'_> {
     }
 }
 
-/// Whether this is one of the keys or nodes that stand for the others. The bits decide no key's place.
+/// Whether this is one of the keys or nodes that stand for the others.
 #[inline]
 pub(super) fn is_counted(identity: u64) -> bool {
-    ((identity >> 24) as usize).is_multiple_of(COUNTED_SHARE)
+    is_one_in(COUNTED_SHARE, identity)
+}
+
+/// The bits that it looks at decide no key's place.
+#[inline]
+fn is_one_in(share: usize, identity: u64) -> bool {
+    ((identity >> 24) as usize).is_multiple_of(share)
 }
 
 enum Stage {
@@ -205,6 +212,9 @@ impl Kind {
     /// Wakes a resting table once keys suit it again. A burst of other data then costs no lesson.
     fn probe(&mut self, offer: &Offer<'_>) {
         let Some((table, suiting)) = self.table.as_ref().zip(self.rest) else { return };
+        if !offer.is_always_counted() && !is_one_in(PROBED_SHARE, offer.identity) {
+            return;
+        }
         let text = if offer.text.len() > offer.key.len() { offer.text } else { offer.key };
         let length = text.len().min(PROBED_BYTES);
         let suits = table.codebook.coded_length(&text[(text.len() - length) / 2..][..length]) <= length * 3 / 4;

@@ -9,7 +9,7 @@ use simurgh_protocol::config::Shrinking;
 use simurgh_values::primitives::key_hash::KeyHasher;
 use simurgh_values::shrinking::{Saving, Shape, Table};
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::task::{Poll, Waker};
 
@@ -37,15 +37,6 @@ struct Slot {
     kind: Mutex<Option<Box<Kind>>>,
 }
 
-impl Slot {
-    /// Renews the copy, after a change of its kind.
-    fn publish(&self, kind: &Kind) {
-        if self.is_busy.load(Relaxed) != kind.is_busy() {
-            self.is_busy.store(kind.is_busy(), Relaxed);
-        }
-    }
-}
-
 /// What shrinking has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LibraryFigures {
@@ -69,6 +60,7 @@ pub struct Library {
     /// Also those that only old values still use.
     tables: Mutex<Vec<Weak<Table>>>,
     tables_made: AtomicUsize,
+    busy_kinds: AtomicIsize,
     has_tables: AtomicBool,
     wants_walk: AtomicBool,
     /// A kind has begun a sample or got a table. If that has ended by the time of the walk, there is none.
@@ -99,6 +91,7 @@ impl Library {
             desk: Desk::default(),
             tables: Mutex::default(),
             tables_made: 0.into(),
+            busy_kinds: 0.into(),
             has_tables: false.into(),
             wants_walk: false.into(),
             kind_wants_walk: false.into(),
@@ -192,8 +185,9 @@ impl Library {
 
     /// Whether a kind has a table or takes a sample. Otherwise a walk can shrink nothing.
     #[must_use]
+    #[inline]
     pub fn has_busy_kinds(&self) -> bool {
-        self.used_slots().any(|slot| slot.is_busy.load(Relaxed))
+        self.busy_kinds.load(Relaxed) > 0
     }
 
     pub(super) fn hasher(&self) -> &KeyHasher {
@@ -217,10 +211,11 @@ impl Library {
         Self::ways_of(self.slots.get()?, id).iter().find(|slot| slot.id.load(Relaxed) == id)
     }
 
-    /// Whether the key or node with this hash should be offered.
+    /// Whether the key with this hash should be offered. Data that does not shrink seldom needs the `name` of its kind.
     #[inline]
-    pub(super) fn wants(&self, name: KindName, identity: u64) -> bool {
-        self.is_counted(identity) || self.slot_of(name.id).is_some_and(|slot| slot.is_busy.load(Relaxed))
+    pub(super) fn wants(&self, identity: u64, name: impl FnOnce() -> KindName) -> bool {
+        self.is_counted(identity)
+            || (self.has_busy_kinds() && self.slot_of(name().id).is_some_and(|slot| slot.is_busy.load(Relaxed)))
     }
 
     #[inline]
@@ -254,7 +249,7 @@ impl Library {
         if let Some(lesson) = kind.sample(offer, saving) {
             self.desk.add_lesson(lesson);
         }
-        slot.publish(kind);
+        self.set_busy(slot, kind.is_busy());
         // New keys may be too few to fill the sample.
         if begins_sample && kind.table().is_none() {
             self.kind_wants_walk.store(true, Release);
@@ -288,7 +283,15 @@ impl Library {
             self.desk.drop_sample();
         }
         slot.id.store(0, Relaxed);
-        slot.is_busy.store(false, Relaxed);
+        self.set_busy(slot, false);
+    }
+
+    /// Renews a slot's copy. The caller holds its kind.
+    fn set_busy(&self, slot: &Slot, is_busy: bool) {
+        if slot.is_busy.load(Relaxed) != is_busy {
+            slot.is_busy.store(is_busy, Relaxed);
+            self.busy_kinds.fetch_add(if is_busy { 1 } else { -1 }, Relaxed);
+        }
     }
 
     fn used_slots(&self) -> impl Iterator<Item = &Slot> {
@@ -314,7 +317,7 @@ impl Library {
                 None => {}
             }
             let has_ended = kind.has_ended();
-            slot.publish(kind);
+            self.set_busy(slot, kind.is_busy());
             if has_ended {
                 self.free(slot, &mut held);
             }
@@ -358,7 +361,7 @@ impl Library {
         }
         let has_new_table = learned.table.is_some();
         kind.learn(learned);
-        slot.publish(kind);
+        self.set_busy(slot, kind.is_busy());
         self.kind_wants_walk.fetch_or(has_new_table, Release);
     }
 

@@ -153,7 +153,7 @@ impl Database {
     #[inline]
     pub(super) fn is_wanted(&self, entry: EntryRef<'_>, hash: u64) -> bool {
         let Some((library, shape)) = self.shrinker.library().zip(entry.shape()) else { return false };
-        library.wants(library.name_of(self.shrinker.database, shape, entry.key()), hash)
+        library.wants(hash, || library.name_of(self.shrinker.database, shape, entry.key()))
             || entry.memory() >= ALWAYS_COUNTED_BYTES
             || entry.collection().is_some_and(|collection| collection.has_nodes())
     }
@@ -177,6 +177,15 @@ impl Database {
         if let Some(library) = self.shrinker.library().filter(|it| it.is_on() && bytes >= DATABASE_BYTES_MIN) {
             library.ask_for_walk();
         }
+    }
+
+    /// The table that a key has, or had before it became plain.
+    #[must_use]
+    pub fn table_of(&self, key: &Key<'_>) -> Option<Arc<Table>> {
+        self.shrinker.library().filter(|library| library.has_tables())?;
+        let pending = self.shrinker.pending.as_ref().filter(|(hash, _)| *hash == key.hash).map(|(_, table)| table);
+        let former = || pending.or_else(|| self.shrinker.warm.get(&key.hash).map(|warm| &warm.table))?.clone();
+        self.get(key)?.shared_table().or_else(former)
     }
 
     /// A key has come from another name or database, where it had `table`. That needs no room, so it must not grow for good.
@@ -331,14 +340,26 @@ impl Database {
         }
     }
 
-    /// Looks at the next `count` warm keys from the hash `from` on, and shrinks those that had no use. Returns where to go on.
-    pub(super) fn cool(&mut self, from: u64, count: usize) -> Option<u64> {
+    /// Looks at the next `count` warm keys from the hash `from` on, and shrinks those that had no use. Lists and streams take
+    /// many steps, so it adds them to `collections`. Returns where to go on.
+    pub(super) fn cool(&mut self, from: u64, count: usize, collections: &mut Vec<Vec<u8>>) -> Option<u64> {
         let hashes: Vec<u64> = self.shrinker.warm.range(from..).map(|(hash, _)| *hash).take(count).collect();
         for &hash in &hashes {
-            let access = self.found_by_hash(hash, |entry| !entry.is_shrunk()).map(|found| found.stored().access());
-            match self.shrinker.warm.get_mut(&hash).zip(access).filter(|(key, access)| key.access != *access) {
-                Some((key, access)) => key.access = access,
-                None => self.end_warmth(hash),
+            let found = self.found_by_hash(hash, |entry| !entry.is_shrunk());
+            let entry = found.as_ref().map(|found| found.stored().assume_plain());
+            let access = entry.map(|entry| entry.access());
+            let with_nodes =
+                entry.filter(|entry| entry.collection().is_some_and(|it| it.has_nodes())).map(|it| it.key().to_vec());
+            match (
+                self.shrinker.warm.get_mut(&hash).zip(access).filter(|(key, access)| key.access != *access),
+                with_nodes,
+            ) {
+                (Some((key, access)), _) => key.access = access,
+                (None, Some(key)) => {
+                    self.shrinker.forget_warm(hash);
+                    collections.push(key);
+                }
+                (None, None) => self.end_warmth(hash),
             }
         }
         hashes.last()?.checked_add(1)

@@ -5,7 +5,7 @@ use crate::shard::{Layout, Shard};
 use simurgh_protocol::config::Shrinking;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Encoding, Entry};
-use simurgh_values::list::{List, ListLimit};
+use simurgh_values::list::{List, ListEnd, ListLimit};
 use simurgh_values::packed::listpack::Item;
 use simurgh_values::primitives::key_hash::KeyHasher;
 use simurgh_values::primitives::random::Random;
@@ -294,4 +294,19 @@ fn a_table_serves_again_after_each_burst_of_noise() {
         keyspace.fill(0, "item", start + ENOUGH..start + 2 * ENOUGH, order);
         assert!(keyspace.plain_keys(0, "item") - before < ENOUGH / 4, "round {round}");
     }
+}
+
+#[test]
+fn a_removal_from_all_nodes_of_a_list_expands_few_at_a_time() {
+    let mut keyspace = Keyspace::new();
+    let values: Vec<Vec<u8>> = (0..30_000).map(|number| order(if number % 20 == 0 { 0 } else { number })).collect();
+    keyspace.load("queue", Collection::List(List::of_items(values.iter().map(Item::from), ListLimit::default())));
+    keyspace.walk(false, true);
+    let key = keyspace.layout.hasher.key(b"queue");
+    let stored = keyspace.shard.database(0).get(&key).unwrap().plain_collection().unwrap();
+    let Collection::List(list) = &*stored else { panic!("it is a list") };
+    let mut list = list.clone();
+    let before = list.bytes();
+    assert_eq!(list.remove_equal(Item::from(&order(0)), ListEnd::Front, usize::MAX, ListLimit::default()), 1500);
+    assert!(list.bytes() < before + (512 << 10), "{before} bytes became {}", list.bytes());
 }

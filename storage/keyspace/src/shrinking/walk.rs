@@ -124,7 +124,8 @@ impl Shard {
         let database = self.databases.get_mut(number);
         if let Some(from) = cursor.warm {
             database.shrink_pending();
-            cursor.warm = if cursor.work.cools { database.cool(from, STEP_KEYS) } else { None };
+            cursor.warm =
+                if cursor.work.cools { database.cool(from, STEP_KEYS, &mut cursor.collections) } else { None };
         } else if let Some(key) = cursor.collections.last() {
             let next = database.shrink_nodes(&self.hasher.key(key), cursor.inside, STEP_NODES, false);
             cursor.inside = next.unwrap_or(0);

@@ -7,34 +7,30 @@ use super::ListEnd;
 use super::limit::ListLimit;
 use super::node::ListNode;
 use super::quicklist::Quicklist;
-use crate::shrinking::NodeShrinker;
+use crate::shrinking::{Expansion, NodeShrinker};
 
 /// A change in the middle splits and merges nodes within this distance.
 const CHANGE_REACH: usize = 3;
 
-/// Inner nodes that were compressed before a change.
+/// Inner nodes that were shrunk before a change.
 #[derive(Clone, Debug)]
 pub(super) struct ExpandedNodes {
     /// The lowest and the highest index.
     first: usize,
     last: usize,
-    /// What they take more now.
-    pub bytes: usize,
+    pub expansion: Expansion,
 }
 
 impl Quicklist {
-    /// A change is about to expand the compressed node at `index`.
+    /// A change is about to expand the compressed node at `index`. Returns whether it must shrink again right afterwards.
     #[cold]
-    pub fn note_expansion(&mut self, index: usize) {
-        if index == 0 || index + 1 == self.nodes.len() {
-            return;
-        }
-        let node = &self.nodes[index];
-        let nodes =
-            self.expanded.get_or_insert_with(|| Box::new(ExpandedNodes { first: index, last: index, bytes: 0 }));
-        nodes.first = nodes.first.min(index);
-        nodes.last = nodes.last.max(index);
-        nodes.bytes += node.size().map_or(0, |(bytes, _)| bytes.saturating_sub(node.bytes()));
+    pub fn note_expansion(&mut self, index: usize) -> bool {
+        let is_inner = index > 0 && index + 1 < self.nodes.len();
+        let Some(node) = self.nodes[index].shrunk().filter(|_| is_inner) else { return false };
+        let earlier = self.expanded.take();
+        let expansion = node.expansion(earlier.as_ref().map(|nodes| &nodes.expansion));
+        let (first, last) = earlier.map_or((index, index), |nodes| (nodes.first.min(index), nodes.last.max(index)));
+        self.expanded.insert(Box::new(ExpandedNodes { first, last, expansion })).expansion.is_large()
     }
 
     /// Compresses the node that a new node at this end has moved inwards.
@@ -88,10 +84,13 @@ impl Quicklist {
         let last = self.nodes.len().saturating_sub(1);
         let front = 1..last.min(1 + std::mem::take(&mut self.pushed_front) as usize);
         let back = last.saturating_sub(std::mem::take(&mut self.pushed_back) as usize).max(front.end).max(1)..last;
-        let around =
-            |it: Box<ExpandedNodes>| it.first.saturating_sub(CHANGE_REACH).max(1)..last.min(it.last + CHANGE_REACH);
-        for index in front.chain(back).chain(self.expanded.take().map_or(0..0, around)) {
+        for index in front.chain(back) {
             self.recode(index, |node| node.shrink(shrink));
+        }
+        let Some(nodes) = self.expanded.take() else { return };
+        let mut shrink = |bytes: &[u8]| shrink(bytes).or_else(|| nodes.expansion.shrink_again(bytes));
+        for index in nodes.first.saturating_sub(CHANGE_REACH).max(1)..last.min(nodes.last + CHANGE_REACH) {
+            self.recode(index, |node| node.shrink(&mut shrink));
         }
     }
 

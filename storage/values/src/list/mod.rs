@@ -72,7 +72,7 @@ impl List {
 
     pub(crate) fn leave_expanded(&mut self, may_stay: impl FnOnce(usize) -> bool) {
         if let PackedForm::Large(list) = self.0.get_mut() {
-            list.expanded.take_if(|nodes| may_stay(nodes.bytes));
+            list.expanded.take_if(|nodes| may_stay(nodes.expansion.bytes));
         }
     }
 

@@ -156,6 +156,12 @@ impl ListNode {
         matches!(self.body, Body::Compressed(_))
     }
 
+    #[inline]
+    pub fn shrunk(&self) -> Option<&ShrunkNode> {
+        let Body::Compressed(body) = &self.body else { return None };
+        if let CompressedForm::Shrunk(node) = &body.form { Some(node) } else { None }
+    }
+
     /// Whether it is one large element.
     #[inline]
     pub fn is_plain(&self) -> bool {

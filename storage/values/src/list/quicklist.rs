@@ -163,16 +163,17 @@ impl Quicklist {
     /// Changes a node and brings counts up to date; an emptied one goes.
     fn change<R>(&mut self, index: usize, with: impl FnOnce(&mut ListNode) -> R) -> R {
         self.hand_over(index);
-        if self.nodes[index].is_compressed() {
-            self.note_expansion(index);
-        }
+        let shrinks_again = self.nodes[index].is_compressed() && self.note_expansion(index);
         let node = &mut self.nodes[index];
         self.count -= node.len();
         self.bytes -= node.bytes();
         let result = with(node);
+        self.packed_max = self.packed_max.max(node.packed_bytes());
+        if shrinks_again && let Some(nodes) = &self.expanded {
+            node.shrink(&mut |bytes| nodes.expansion.shrink_again(bytes));
+        }
         self.count += node.len();
         self.bytes += node.bytes();
-        self.packed_max = self.packed_max.max(node.packed_bytes());
         if node.len() == 0 {
             self.drop_node(index);
         }

@@ -11,6 +11,7 @@ mod node;
 mod shape;
 mod table;
 
+pub(crate) use node::Expansion;
 pub use node::{NodeCursor, NodeShrinker, ShrunkNode};
 pub use shape::Shape;
 pub(crate) use table::with_scratch;

@@ -20,6 +20,27 @@ pub type NodeShrinker<'a> = dyn FnMut(&[u8]) -> Option<ShrunkNode> + 'a;
 /// Where a walk over the nodes of a collection goes on. It begins at 0.
 pub type NodeCursor = u128;
 
+/// What the changes of one command have expanded in a collection. Its kind may have no table for those nodes, as after a rename.
+#[derive(Clone, Debug)]
+pub(crate) struct Expansion {
+    /// What the nodes take more now.
+    pub bytes: usize,
+    /// The table that the last of them had.
+    pub table: Arc<Table>,
+}
+
+impl Expansion {
+    /// Whether further nodes must shrink again at once. A command may change all nodes of its collection.
+    pub fn is_large(&self) -> bool {
+        const BYTES_MAX: usize = 256 << 10;
+        self.bytes >= BYTES_MAX
+    }
+
+    pub fn shrink_again(&self, bytes: &[u8]) -> Option<ShrunkNode> {
+        ShrunkNode::new(bytes, self.table.clone(), Saving::Worthwhile)
+    }
+}
+
 impl ShrunkNode {
     /// Returns `None` if that would not save enough.
     #[must_use]
@@ -29,6 +50,12 @@ impl ShrunkNode {
         let bytes_max = saving.bytes_max(bytes.len()).checked_sub(size_class(size_of::<Self>()))?;
         let coded = with_scratch(|coded| table.encode(bytes, bytes_max, coded).then(|| coded.as_slice().into()))?;
         Some(Self { table, coded, length }.counted())
+    }
+
+    /// What expanding this node adds to `earlier`.
+    pub(crate) fn expansion(&self, earlier: Option<&Expansion>) -> Expansion {
+        let bytes = earlier.map_or(0, |earlier| earlier.bytes) + self.saved_bytes().max(0).cast_unsigned();
+        Expansion { bytes, table: self.table.clone() }
     }
 
     fn counted(self) -> Self {

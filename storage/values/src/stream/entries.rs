@@ -14,7 +14,7 @@ use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack};
 use crate::paged::{Leaf, PageTree, Place};
 use crate::relocation::Relocation;
-use crate::shrinking::{NodeCursor, NodeShrinker};
+use crate::shrinking::{Expansion, NodeCursor, NodeShrinker};
 use simurgh_protocol::config::Packing;
 use std::collections::BTreeMap;
 
@@ -72,11 +72,10 @@ fn cursor_behind(id: StreamId) -> Option<u128> {
 }
 
 /// Inner nodes that were shrunk before a change.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct ExpandedNodes {
     ids: Vec<StreamId>,
-    /// What they take more now.
-    bytes: usize,
+    expansion: Expansion,
 }
 
 /// A stream's entries, and the counters that outlive deleted ones.
@@ -120,7 +119,7 @@ impl Entries {
     }
 
     pub(crate) fn leave_expanded(&mut self, may_stay: impl FnOnce(usize) -> bool) {
-        self.expanded.take_if(|nodes| may_stay(nodes.bytes));
+        self.expanded.take_if(|nodes| may_stay(nodes.expansion.bytes));
     }
 
     /// Offers to `shrink` the nodes that appends have moved inwards, and those that changes have expanded. The first one stays plain
@@ -132,10 +131,11 @@ impl Entries {
             node.shrink(shrink);
             self.bytes += node.bytes();
         }
-        for id in self.expanded.take().into_iter().flat_map(|nodes| nodes.ids) {
-            if let Some(node) = self.nodes.get_mut(&id) {
+        let Some(nodes) = self.expanded.take() else { return };
+        for id in &nodes.ids {
+            if let Some(node) = self.nodes.get_mut(id) {
                 self.bytes -= node.bytes();
-                node.shrink(shrink);
+                node.shrink(&mut |bytes| shrink(bytes).or_else(|| nodes.expansion.shrink_again(bytes)));
                 self.bytes += node.bytes();
             }
         }
@@ -230,17 +230,23 @@ impl Entries {
         let is_first = self.nodes.first_key_value().is_some_and(|(first, _)| *first == master);
         let node = self.nodes.get_mut(&master).expect("it was just found");
         let before = node.bytes();
-        let was_shrunk = matches!(node, StoredNode::Shrunk(_));
+        let earlier = self.expanded.as_ref().map(|nodes| &nodes.expansion);
+        let expansion = node.shrunk().filter(|_| !is_first).map(|shrunk| shrunk.expansion(earlier));
         self.last_read.forget();
         let list = node.expanded();
-        if was_shrunk && !is_first {
-            let nodes = self.expanded.get_or_insert_default();
-            nodes.ids.push(master);
-            nodes.bytes += list.bytes().saturating_sub(before);
-        }
         edit(list);
-        self.bytes = self.bytes - before + list.bytes();
-        if node::counts(list).valid == 0 {
+        let is_empty = node::counts(list).valid == 0;
+        if let Some(expansion) = expansion.filter(|_| !is_empty) {
+            if expansion.is_large() {
+                node.shrink(&mut |bytes| expansion.shrink_again(bytes));
+            } else {
+                let mut ids = self.expanded.take().map(|nodes| nodes.ids).unwrap_or_default();
+                ids.push(master);
+                self.expanded = Some(Box::new(ExpandedNodes { ids, expansion }));
+            }
+        }
+        self.bytes = self.bytes - before + node.bytes();
+        if is_empty {
             self.drop_node(master);
         }
     }

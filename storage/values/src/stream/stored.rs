@@ -45,6 +45,11 @@ impl StoredNode {
         }
     }
 
+    #[inline]
+    pub fn shrunk(&self) -> Option<&ShrunkNode> {
+        if let Self::Shrunk(shrunk) = self { Some(&shrunk.node) } else { None }
+    }
+
     /// Makes it plain, to be changed.
     #[inline]
     pub fn expanded(&mut self) -> &mut Listpack {
