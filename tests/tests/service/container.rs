@@ -163,13 +163,16 @@ fn scripts_that_add_little_do_not_overfill_the_container() {
     // A first write that needs no memory gets a script past `maxmemory`. A longer value leaves a hole where it was.
     let small = "redis.call('DEL', 'lock') redis.call('SETRANGE', ARGV[1], 100000, 'x')";
     let growing = "for key = 0, 90000, 2 do redis.call('SETRANGE', 'small:' .. key, 2300, 'x') end";
-    for (script, runs) in [(small, 2000), (growing, 1)] {
+    let trading = "for key = ARGV[1] * 1000, ARGV[1] * 1000 + 999, 2 do redis.call('DEL', 'small:' .. key) end \
+                   redis.call('SETRANGE', ARGV[1], 1000000, 'x')";
+    for (script, runs) in [(small, 2000), (growing, 1), (trading, 90)] {
         let mut site = container(VERSION_2);
         let mut client = site.start("--threads 2 --appendonly no --enable-debug-command yes --string-compression no");
         let of_program = peak_megabytes(&mut client);
         ask_ok(&mut client, "DEBUG POPULATE 90000 small 2000");
         let replies: Vec<_> = (0..runs).map(|run| ask(&mut client, &["EVAL", script, "0", &run.to_string()])).collect();
-        assert_has(&replies[runs - 1], "OOM");
+        // Defragmentation may close the holes of the last kind in time.
+        assert!(script == trading || replies[runs - 1].contains("OOM"), "{script}");
         let peak = peak_megabytes(&mut client) - of_program;
         assert!(peak < LIMIT_MEBIBYTES, "a peak of {peak} MiB after {script}");
         assert_eq!(ask(&mut client, &["EVAL", "return redis.call('DEL', 'small:1')", "0"]), "1");

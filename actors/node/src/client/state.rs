@@ -170,7 +170,7 @@ pub struct Served {
 pub struct RequestGrowth {
     /// The least that the allocator's pages have taken since it began.
     pub(crate) lowest_page_bytes: Option<usize>,
-    /// The container was at the brink at its first write, and plain writes were refused too.
+    /// The container was at the brink at its first write, because of the data.
     pub(crate) began_overfull: bool,
     /// The container has refused a write.
     pub(crate) has_filled_container: bool,

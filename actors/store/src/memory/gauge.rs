@@ -110,6 +110,8 @@ pub struct Gauge {
     /// The least that the cheap count of pages has been since it was compared with the exact one, and what it then lacked.
     lowest_page_bytes: AtomicUsize,
     other_page_bytes: AtomicUsize,
+    /// The holes at that time. `holes` follows the timer, and is too slow for a burst of scripts.
+    page_hole_bytes: AtomicUsize,
     /// `rest` at the last reading without transient memory.
     ceiling: AtomicI64,
     pub transient: TransientMemory,
@@ -281,15 +283,27 @@ impl Gauge {
     /// The exact figures are dear, so they are read only each time that the pages have grown by a step.
     pub fn needed_page_bytes(&self, container: ContainerMemory) -> usize {
         let pages = self.page_bytes();
-        let lowest = self.lowest_page_bytes.fetch_min(pages, Ordering::Relaxed);
+        let lowest = self.lowest_page_bytes.load(Ordering::Relaxed);
+        if pages < lowest {
+            self.lowest_page_bytes.store(pages, Ordering::Relaxed);
+        }
         if pages >= lowest + MEASURED_STEP_BYTES
             && let Some(figures) = self.figures_of_allocator()
         {
             self.purge_near_limit(container, figures);
             self.lowest_page_bytes.store(pages, Ordering::Relaxed);
             self.other_page_bytes.store(figures.active.saturating_sub(pages), Ordering::Relaxed);
+            self.page_hole_bytes.store(figures.active.saturating_sub(figures.allocated), Ordering::Relaxed);
         }
         pages + self.other_page_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Whether the data and its holes alone take too many pages, as of [`Gauge::needed_page_bytes`]. Buffers that are exempt from
+    /// `maxmemory` do not count.
+    pub fn overfills(&self, container: ContainerMemory) -> bool {
+        let bytes =
+            self.used().saturating_sub(self.holes.counted_bytes()) + self.page_hole_bytes.load(Ordering::Relaxed);
+        bytes as u64 > container.page_bytes_max()
     }
 
     /// Whether writes must wait for holes to be closed under the limit `max`.

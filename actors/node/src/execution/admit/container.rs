@@ -12,10 +12,6 @@ use simurgh_storage::Shards;
 
 /// A request is small while the allocator's pages have grown by less.
 const SMALL_BYTES_MAX: usize = 1 << 20;
-/// Small requests are refused once the data is beyond `maxmemory` by this part of the spare room. Eviction may lag by less.
-const EXCESS_PARTS: u64 = 4;
-/// While the data takes less than this part of the container, its holes cannot fill the rest.
-const HARMLESS_PARTS: u64 = 3;
 
 const CONTAINER_FULL: &str =
     "OOM command not allowed when its script or transaction has filled the container's memory.";
@@ -43,17 +39,13 @@ fn has_filled(client: &mut Client, container: ContainerMemory, shards: &mut dyn 
     // The commit copies the records into the log's buffer.
     let record_bytes = client.effects.memory();
     let added_bytes = held.iter().map(added_of).sum::<usize>() + 2 * record_bytes;
-    if (gauge.used() + added_bytes) as u64 <= container.brink_bytes() / HARMLESS_PARTS {
-        return false;
-    }
     // What the request has deleted or moved may be only holes, so its net growth says too little. The allocator knows.
     let page_bytes = gauge.needed_page_bytes(container);
     let is_at_brink = (page_bytes + record_bytes) as u64 > container.brink_bytes();
-    let max = (client.live().config.max_memory_bytes + container.spare_bytes() / EXCESS_PARTS) as usize;
     let growth = &mut client.script.growth;
     let lowest = growth.lowest_page_bytes.get_or_insert_with(|| {
         // Buffers for replicas may take the pages to the brink too, but a cache then goes on taking writes.
-        growth.began_overfull = is_at_brink && (gauge.used() > max || gauge.is_full_of_holes(max));
+        growth.began_overfull = is_at_brink && gauge.overfills(container);
         page_bytes
     });
     *lowest = page_bytes.min(*lowest);
