@@ -44,6 +44,7 @@ pub(crate) struct BitReader<'a> {
     /// The first byte that is not wholly in the window.
     next: usize,
     window: u64,
+    /// Only its lowest six bits have a meaning.
     window_count: u32,
 }
 
@@ -59,7 +60,7 @@ impl<'a> BitReader<'a> {
     #[inline(always)]
     pub fn fill(&mut self) {
         self.window |= word_at(self.input, self.next).wrapping_shl(self.window_count);
-        self.next = self.next.wrapping_add((self.window_count ^ 63) as usize / 8);
+        self.next = self.next.wrapping_add((!self.window_count & 63) as usize / 8);
         self.window_count |= WINDOW_BITS;
     }
 
@@ -69,6 +70,7 @@ impl<'a> BitReader<'a> {
         (self.window & ((1 << count) - 1)) as usize
     }
 
+    /// Only the lowest six bits of `count` count, so a caller need not take its number apart.
     #[inline(always)]
     pub fn skip(&mut self, count: u32) {
         self.window = self.window.wrapping_shr(count);

@@ -1,13 +1,10 @@
 //! A dictionary with its encoder and decoder.
 
 use crate::bits::BitWriter;
-use crate::codes::{Codes, Counts, Sequel};
+use crate::codes::{Codes, Sequel};
 use crate::decoder::Decoder;
-use crate::dictionary::{COPIED_BYTES, Dictionary};
+use crate::dictionary::Dictionary;
 use crate::encoder::Encoder;
-
-/// The room that a decoder needs behind the text.
-pub const SLACK: usize = COPIED_BYTES;
 
 /// What was learned from a sample. It codes any text, but makes only similar ones shorter.
 #[derive(Debug)]
@@ -18,9 +15,8 @@ pub struct Codebook {
 }
 
 impl Codebook {
-    pub(crate) fn new(dictionary: Dictionary, sequels: &[Sequel], counts: Counts) -> Self {
-        let codes = Codes::new(counts);
-        Self { encoder: Encoder::new(&codes, sequels), decoder: Decoder::new(&codes, sequels, &dictionary), dictionary }
+    pub(crate) fn new(dictionary: Dictionary, sequels: &[Sequel], codes: &Codes) -> Self {
+        Self { encoder: Encoder::new(codes, sequels), decoder: Decoder::new(codes, sequels, &dictionary), dictionary }
     }
 
     /// Allocated bytes.
@@ -52,8 +48,8 @@ impl Codebook {
         if self.encode(text, text.len(), &mut coded) { coded.len() } else { text.len() }
     }
 
-    /// Decodes what [`Codebook::encode`] has made. `out` is [`SLACK`] longer than the text, and that rest gets any bytes.
+    /// Decodes what [`Codebook::encode`] has made. `out` is [`SLACK`](crate::SLACK) longer than the text, and that rest gets any bytes.
     pub fn decode(&self, coded: &[u8], out: &mut [u8]) {
-        self.decoder.read(self.dictionary.texts(), coded, out);
+        self.decoder.read(coded, out);
     }
 }

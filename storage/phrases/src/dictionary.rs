@@ -6,8 +6,6 @@ use std::ops::Range;
 /// A shorter phrase would hardly save bits, and far more places would need a search.
 pub(crate) const PHRASE_BYTES_MIN: usize = 4;
 pub(crate) const PHRASE_BYTES_MAX: usize = 64;
-/// A decoder copies a phrase in one or two pieces of this length.
-pub(crate) const COPIED_BYTES: usize = PHRASE_BYTES_MAX / 2;
 /// Stands for no phrase.
 pub(crate) const NONE: u16 = u16::MAX;
 
@@ -17,7 +15,7 @@ const FILTER_BITS: u32 = 15;
 /// Phrases are numbered in the order of their texts.
 #[derive(Debug)]
 pub(crate) struct Dictionary {
-    /// All texts, and [`COPIED_BYTES`] more.
+    /// All texts, and a word more, so that the last is read as quickly as the others.
     bytes: Box<[u8]>,
     phrases: Box<[Phrase]>,
     /// The [`order_of`] each phrase.
@@ -103,7 +101,7 @@ impl Dictionary {
                 None => families.push(Family { head, first: number, end: number + 1 }),
             }
         }
-        bytes.resize(bytes.len() + COPIED_BYTES, 0);
+        bytes.resize(bytes.len() + size_of::<u64>(), 0);
         let index_bits = (families.len() * 3 / 2 + 2).next_power_of_two().ilog2();
         let mut index = vec![Family::default(); 1 << index_bits];
         let mut filter = Box::new([false; _]);
@@ -132,20 +130,9 @@ impl Dictionary {
             + size_of_val(&*self.filter)
     }
 
-    /// All texts, and [`COPIED_BYTES`] more.
-    #[inline(always)]
-    pub fn texts(&self) -> &[u8] {
-        &self.bytes
-    }
-
-    /// Where a phrase is in [`Dictionary::texts`].
-    pub fn range_of(&self, number: u16) -> Range<usize> {
-        let Phrase { start, length, .. } = self.phrases[usize::from(number)];
-        start as usize..start as usize + usize::from(length)
-    }
-
     pub fn text(&self, number: u16) -> &[u8] {
-        &self.bytes[self.range_of(number)]
+        let Phrase { start, length, .. } = self.phrases[usize::from(number)];
+        &self.bytes[start as usize..][..length.into()]
     }
 
     /// False only if no phrase begins with these bytes.

@@ -1,7 +1,7 @@
 //! Turns a text into codes.
 
 use crate::bits::{BitWriter, WINDOW_BITS};
-use crate::codes::{Codes, PHRASE, PHRASE_BITS, RARE_BYTE, SUCCESSOR, SYMBOL_BITS, Sequel};
+use crate::codes::{Codes, RARE_BYTE, SUCCESSOR, SYMBOL_BITS, Sequel, WIDTH_MAX};
 use crate::context::{CONTEXTS, Context};
 use crate::dictionary::{Dictionary, NONE, PHRASE_BYTES_MIN};
 use crate::huffman::Code;
@@ -9,7 +9,7 @@ use std::hint::select_unpredictable;
 
 /// So many rare bytes fit between two flushes of the writer, or one less and a phrase.
 const BYTES_PER_FLUSH: usize = (WINDOW_BITS / (SYMBOL_BITS + 8)) as usize;
-const _: () = assert!((BYTES_PER_FLUSH as u32 - 1) * (SYMBOL_BITS + 8) + SYMBOL_BITS + PHRASE_BITS <= WINDOW_BITS);
+const _: () = assert!((BYTES_PER_FLUSH as u32 - 1) * (SYMBOL_BITS + 8) + SYMBOL_BITS + WIDTH_MAX <= WINDOW_BITS);
 
 #[derive(Debug)]
 pub(crate) struct Encoder {
@@ -24,8 +24,8 @@ struct SymbolCodes {
     bits: [[u32; 256]; CONTEXTS],
     lengths: [[u8; 256]; CONTEXTS],
     next_contexts: [[Context; 256]; CONTEXTS],
-    /// The codes of `PHRASE` and `SUCCESSOR`.
-    before_phrase: [[Code; 2]; CONTEXTS],
+    /// The codes of the symbols from `RARE_BYTE` on.
+    before_phrase: [[Code; 16]; CONTEXTS],
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +46,7 @@ impl SymbolCodes {
             self.lengths[row][column] = if is_rare { rare.length + 8 } else { code.length };
             self.next_contexts[row][column] = context.after(byte);
         }
-        self.before_phrase[row] = [codes[PHRASE], codes[SUCCESSOR]];
+        self.before_phrase[row][..codes.len() - RARE_BYTE].copy_from_slice(&codes[RARE_BYTE..]);
     }
 
     #[inline(always)]
@@ -68,7 +68,8 @@ impl Encoder {
         for (context, codes) in Context::ALL.into_iter().zip(&codes.symbols) {
             symbols.fill(context, codes);
         }
-        let phrases = codes.phrases.iter().zip(sequels).map(|(&code, &sequel)| PhraseUse { code, sequel }).collect();
+        let phrases =
+            codes.ranks.iter().zip(sequels).map(|(rank, &sequel)| PhraseUse { code: rank.code(), sequel }).collect();
         Self { symbols, phrases }
     }
 
@@ -90,7 +91,8 @@ impl Encoder {
                 continue;
             };
             let phrase = self.phrases[usize::from(number)];
-            let symbol = self.symbols.before_phrase[context as usize][usize::from(number == successor)];
+            let column = select_unpredictable(number == successor, SUCCESSOR - RARE_BYTE, phrase.code.length.into());
+            let symbol = self.symbols.before_phrase[context as usize][column % 16];
             let code = select_unpredictable(number == successor, Code::default(), phrase.code);
             out.add(symbol.bits.into(), symbol.length);
             out.add(code.bits.into(), code.length);

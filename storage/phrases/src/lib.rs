@@ -1,7 +1,7 @@
 //! A codec for texts that are too short to repeat themselves, but resemble each other.
 //!
 //! A [`Codebook`] is learned from a [`Sample`]. It codes a text as *phrases*, which many records of the sample share, and as single
-//! bytes between them. Both get Huffman codes, and a byte's code depends on its context. A coded text never refers to itself, so its
+//! bytes between them. Common ones get short codes, which depend on their context. A coded text never refers to itself, so its
 //! length does not tell whether one part of it equals another. Only memory has this form, so it may change with any version.
 //!
 //! ```
@@ -36,7 +36,8 @@ mod repeats;
 mod sample;
 mod training;
 
-pub use codebook::{Codebook, SLACK};
+pub use codebook::Codebook;
+pub use decoder::SLACK;
 pub use repeats::SHARERS_MIN;
 pub use sample::Sample;
 

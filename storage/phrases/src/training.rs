@@ -3,15 +3,15 @@
 //! All figures are integers, so a sample gives the same codebook on any machine.
 
 use crate::codebook::Codebook;
-use crate::codes::{Counts, PHRASE, PHRASE_BITS, SUCCESSOR, SYMBOLS, Sequel};
+use crate::codes::{Codes, RANKS, Rank, SUCCESSOR, SYMBOLS, Sequel};
 use crate::context::{CONTEXTS, Context};
 use crate::dictionary::{Dictionary, NONE, PHRASE_BYTES_MIN};
 use crate::repeats;
 use crate::sample::{Piece, Sample};
 use std::cmp::Reverse;
 
-/// The phrases leave room for shorter codes of the common ones.
-const PHRASES_MAX: usize = (1 << PHRASE_BITS) * 3 / 4;
+/// Further phrases would take more room than they save.
+const PHRASES_MAX: usize = RANKS * 3 / 4;
 /// So many repeats are tried in one round.
 const CANDIDATES_MAX: usize = 4 * PHRASES_MAX;
 /// A later round looks at what the phrases so far have left.
@@ -131,21 +131,34 @@ impl<'a> Parse<'a> {
         sequels
     }
 
-    fn counts(&self, sequels: &[Sequel]) -> Counts {
-        let mut counts = Counts { symbols: [[0; SYMBOLS]; CONTEXTS], phrases: vec![0; sequels.len()] };
-        self.each_stretch(|Stretch { phrase, bytes, next }| {
-            let first = Sequel { context: Context::Open, successor: NONE };
-            let Sequel { mut context, successor } = sequels.get(usize::from(phrase)).copied().unwrap_or(first);
-            for byte in &self.sample.bytes[bytes.range] {
-                counts.symbols[context as usize][usize::from(*byte)] += 1;
-                context = context.after(*byte);
-            }
-            if next != NONE {
-                counts.symbols[context as usize][if next == successor { SUCCESSOR } else { PHRASE }] += 1;
-                counts.phrases[usize::from(next)] += u32::from(next != successor);
+    /// Calls `with` for each stretch, and for what its phrase expects behind it.
+    fn each_sequel(&self, sequels: &[Sequel], mut with: impl FnMut(Stretch, Sequel)) {
+        let first = Sequel { context: Context::Open, successor: NONE };
+        self.each_stretch(|stretch| {
+            let sequel = sequels.get(usize::from(stretch.phrase)).copied().unwrap_or(first);
+            with(stretch, sequel);
+        });
+    }
+
+    fn codes(&self, sequels: &[Sequel]) -> Codes {
+        let mut named = vec![0; sequels.len()];
+        self.each_sequel(sequels, |Stretch { next, .. }, sequel| {
+            if next != NONE && next != sequel.successor {
+                named[usize::from(next)] += 1;
             }
         });
-        counts
+        let ranks = Rank::by_counts(&named);
+        let mut counts = [[0; SYMBOLS]; CONTEXTS];
+        self.each_sequel(sequels, |Stretch { bytes, next, .. }, Sequel { mut context, successor }| {
+            for byte in &self.sample.bytes[bytes.range] {
+                counts[context as usize][usize::from(*byte)] += 1;
+                context = context.after(*byte);
+            }
+            if let Some(rank) = ranks.get(usize::from(next)) {
+                counts[context as usize][if next == successor { SUCCESSOR } else { rank.symbol() }] += 1;
+            }
+        });
+        Codes::new(&counts, ranks)
     }
 }
 
@@ -188,7 +201,6 @@ impl Codebook {
             parse = Parse::new(sample, &dictionary);
         }
         let sequels = parse.sequels(&dictionary);
-        let counts = parse.counts(&sequels);
-        Self::new(dictionary, &sequels, counts)
+        Self::new(dictionary, &sequels, &parse.codes(&sequels))
     }
 }

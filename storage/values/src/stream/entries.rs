@@ -24,7 +24,7 @@ const NODE_BYTES_MAX: usize = 1 << 30;
 const NODE_OVERHEAD: usize = (size_of::<StreamId>() + size_of::<StoredNode>()) * 2;
 /// So many of the last nodes stay plain. Consumers mostly read them.
 const PLAIN_LAST_NODES: usize = 2;
-/// A shorter stream keeps no copy of a shrunk node, which would cost much of what it saves.
+/// A shorter stream keeps no copies of shrunk nodes, which would cost much of what it saves.
 const CACHING_NODES_MIN: usize = 16;
 
 /// The most bytes that an entry takes beside its names and values, and the node's counts more than before.
@@ -461,7 +461,7 @@ impl<'a> DoubleEndedIterator for EntryRange<'a> {
     fn next_back(&mut self) -> Option<StreamEntry<'a>> {
         loop {
             if self.back.is_none() {
-                self.back = self.nodes.next_back().map(|(master, node)| NodeEntries::new(master, node));
+                self.back = self.nodes.next_back().map(|(master, node)| NodeEntries::new(master, node).up_to(self.to));
             }
             let node = self.back.as_mut().or(self.front.as_mut())?;
             match node.rfind(|entry| entry.id <= self.to) {

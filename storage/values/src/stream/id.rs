@@ -67,14 +67,26 @@ impl StreamId {
 
     /// Writes the id as a bulk string.
     pub fn write_to(self, reply: &mut Reply) {
-        reply.bulk(&self.to_text());
+        self.with_text(|text| reply.bulk(text));
     }
 
     /// The id as text.
     #[must_use]
     pub fn to_text(self) -> Vec<u8> {
-        let (mut ms, mut seq) = (itoa::Buffer::new(), itoa::Buffer::new());
-        [ms.format(self.ms).as_bytes(), b"-", seq.format(self.seq).as_bytes()].concat()
+        self.with_text(<[u8]>::to_vec)
+    }
+
+    fn with_text<R>(self, with: impl FnOnce(&[u8]) -> R) -> R {
+        const DIGITS_MAX: usize = u64::MAX.ilog10() as usize + 1;
+        let mut text = [b'-'; 2 * DIGITS_MAX + 1];
+        let mut digits = itoa::Buffer::new();
+        let mut end = 0;
+        for number in [self.ms, self.seq] {
+            let number = digits.format(number).as_bytes();
+            text[end..][..number.len()].copy_from_slice(number);
+            end += number.len() + 1;
+        }
+        with(&text[..end - 1])
     }
 
     /// Reads an id in full or as its first number, to which `missing` is the second.

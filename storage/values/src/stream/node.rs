@@ -195,13 +195,32 @@ impl<'a> NodeEntries<'a> {
     /// The entry at `at`. Its values are not looked at.
     fn read(&self, at: usize) -> StreamEntry<'a> {
         let mut iter = self.node.iter_from(at);
-        let (flags, ms, seq) = (integer(&mut iter), integer(&mut iter), integer(&mut iter));
+        let (flags, id) = self.flags_and_id(&mut iter);
         let is_same = flags & SAME_FIELDS != 0;
         let fields = if is_same { self.fields } else { count(&mut iter) };
-        let id = StreamId::new(self.master.ms.wrapping_add(ms as u64), self.master.seq.wrapping_add(seq as u64));
         let names = is_same.then_some(self.names);
         let node = self.node.clone();
         StreamEntry { id, at, is_deleted: flags & DELETED != 0, fields, node, names, rest: iter.position() }
+    }
+
+    #[inline]
+    fn flags_and_id(&self, entry: &mut ListpackIter<'_>) -> (i64, StreamId) {
+        let flags = integer(entry);
+        let ms = self.master.ms.wrapping_add(integer(entry) as u64);
+        let seq = self.master.seq.wrapping_add(integer(entry) as u64);
+        (flags, StreamId::new(ms, seq))
+    }
+
+    /// Leaves out the entries above `to`. It is quicker than reading them, because each one that is read shares its node.
+    pub(super) fn up_to(mut self, to: StreamId) -> Self {
+        while self.front < self.back {
+            let start = self.start_of(self.back);
+            if self.flags_and_id(&mut self.node.iter_from(start)).1 <= to {
+                break;
+            }
+            self.back = start;
+        }
+        self
     }
 
     /// The last entry that was ever put in, deleted or not.

@@ -70,9 +70,16 @@ impl StoredNode {
     }
 }
 
-/// The copy of the shrunk node that was read last. A consumer that lags reads one node many times.
+/// The copies of the two shrunk nodes that were decoded last. A consumer that lags reads one node many times, and ranges that overlap
+/// cross the same border between two nodes again and again.
 #[derive(Debug, Default)]
-pub(super) struct LastRead(Mutex<Option<(StreamId, Arc<Listpack>)>>);
+pub(super) struct LastRead(Mutex<[Option<NodeCopy>; 2]>);
+
+#[derive(Debug)]
+struct NodeCopy {
+    id: StreamId,
+    list: Arc<Listpack>,
+}
 
 impl Clone for LastRead {
     fn clone(&self) -> Self {
@@ -89,12 +96,13 @@ impl LastRead {
     #[cold]
     fn open(&self, id: StreamId, node: &ShrunkNode) -> Arc<Listpack> {
         let last = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, copy)) = last().as_ref().filter(|(own, _)| *own == id) {
-            return copy.clone();
+        if let Some(copy) = last().iter().flatten().find(|copy| copy.id == id) {
+            return copy.list.clone();
         }
-        let copy = Arc::new(node.expand(Listpack::from_own_bytes));
-        *last() = Some((id, copy.clone()));
-        copy
+        let list = Arc::new(node.expand(Listpack::from_own_bytes));
+        let mut copies = last();
+        copies[1] = copies[0].replace(NodeCopy { id, list: list.clone() });
+        list
     }
 }
 
