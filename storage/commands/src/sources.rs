@@ -38,7 +38,10 @@ pub(crate) fn with_collections<'k, R>(
     for bytes in keys.clone() {
         places.entry(bytes).or_insert_with(|| {
             let key: Key<'k> = cx.key(bytes);
-            let found = cx.database_of(&key).found(&key)?;
+            // A replica, and a node whose writes pause, still have their expired keys.
+            let clock = cx.expiry_clock();
+            let found = cx.database_of(&key).found(&key);
+            let found = found.filter(|found| found.stored().expires_at().is_none_or(|at| at > clock))?;
             taken.push(match found.stored().expand() {
                 Expanded::Copied(copy) => (None, copy.into_collection()?),
                 Expanded::Stored(_) => (Some(key), found.plain()?.borrow_collection()?),

@@ -1,7 +1,7 @@
 //! Tests of the removal of expired keys in the background.
 
 use crate::fixture::Fixture;
-use crate::{expire, generic, keyspace, string};
+use crate::{expire, generic, keyspace, set, sorted_set, string};
 use simurgh_keyspace::effects::Effects;
 use simurgh_keyspace::expiry::*;
 use simurgh_keyspace::notify::Class;
@@ -73,4 +73,18 @@ fn the_longest_overdue_goes_first_whatever_its_database() {
     fixture.now_ms = 100;
     assert!(expire_cycle(&mut shard, 100, 32, Class::NONE, &mut Effects::default()));
     assert_eq!((shard.database(5).len(), shard.database(0).len()), (0, 32));
+}
+
+#[test]
+fn a_read_of_several_keys_skips_an_expired_one_that_must_stay() {
+    let mut fixture = Fixture::new();
+    fixture.reply(set::sadd, &["SADD", "gone", "1", "2"]);
+    fixture.reply(set::sadd, &["SADD", "live", "2"]);
+    fixture.reply(expire::pexpire, &["PEXPIRE", "gone", "10"]);
+    (fixture.now_ms, fixture.keeps_expired) = (fixture.now_ms + 10, true);
+    assert_eq!(fixture.reply(set::sinter, &["SINTER", "live", "gone"]), "*0 ");
+    assert_eq!(fixture.reply(set::sintercard, &["SINTERCARD", "2", "live", "gone"]), ":0 ");
+    assert_eq!(fixture.reply(set::sunion, &["SUNION", "live", "gone"]), "*1 $1 2 ");
+    assert_eq!(fixture.reply(set::sdiff, &["SDIFF", "live", "gone"]), "*1 $1 2 ");
+    assert_eq!(fixture.reply(sorted_set::zunion, &["ZUNION", "1", "gone"]), "*0 ");
 }
