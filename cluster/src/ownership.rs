@@ -2,7 +2,7 @@
 //!
 //! The checks run in Redis's order, because cluster clients act on the first word of the error. `Owner` names a group.
 
-use simurgh_protocol::{HashSlot, SlotSet, planted};
+use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;
 
 /// Why a request is not served here. The text is the error reply, if `Owner` prints as an address.
@@ -195,7 +195,6 @@ impl<Owner: Clone + PartialEq> Ownership<Owner> {
         other_slots: impl Iterator<Item = HashSlot>,
     ) -> Result<(), RoutingError<Owner>> {
         let check_frozen = |slot| {
-            planted!(ReadsPassFence if request.access == SlotAccess::Read, return Ok(()));
             if self.frozen.contains(slot) { Err(RoutingError::InTransit) } else { Ok(()) }
         };
         check_frozen(slot)?;

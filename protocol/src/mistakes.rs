@@ -1,8 +1,7 @@
 //! Mistakes that the simulator plants, to prove that its judges find them. Other builds contain only their names.
 //!
-//! A mistake is a variant of one of the enums here, and one or more [`planted!`](crate::planted) statements in the
-//! server. Search for its name to find them. Each enum belongs to one scenario of the simulator. They live in this crate
-//! because the pure crates above it have such mistakes too.
+//! Each judge has one. It is a variant of [`Mistake`], and one or more [`planted!`](crate::planted) statements in the server. Search
+//! for its name to find them. They live in this crate because the pure crates above it have such mistakes too.
 
 /// Plants a mistake beside the right code. Deleting the statement leaves that code as it should be.
 ///
@@ -12,9 +11,9 @@
 /// fn next_round(sent: u64) -> Option<u64> {
 ///     let round = sent + 1;
 ///     // `let` gives an existing variable a wrong value.
-///     planted!(RoundReused, let round = round - 1);
+///     planted!(UnconfirmedReads, let round = round - 1);
 ///     // Any other action just runs. Mistakes can share an action, and it can have a condition.
-///     planted!(UnconfirmedReads | ReadBeforeCommit if sent == 0, return None);
+///     planted!(EarlyReply | UnheldRead if sent == 0, return None);
 ///     Some(round)
 /// }
 ///
@@ -27,7 +26,7 @@
 #[macro_export]
 macro_rules! planted {
     ($($mistake:ident)|+ $(if $condition:expr)?, $($action:tt)+) => {
-        $(let _ = $crate::mistakes::by_name::$mistake;)+
+        $(let _ = $crate::mistakes::Mistake::$mistake;)+
     };
 }
 
@@ -36,143 +35,111 @@ macro_rules! planted {
 #[macro_export]
 macro_rules! planted {
     ($($mistake:ident)|+ $(if $condition:expr)?, let $variable:ident = $wrong:expr) => {
-        let is_wrong = ($($crate::mistakes::by_name::$mistake.is_planted())||+) $(&& $condition)?;
+        let is_wrong = ($($crate::mistakes::Mistake::$mistake.is_planted())||+) $(&& $condition)?;
         let $variable = if is_wrong { $wrong } else { $variable };
     };
     ($($mistake:ident)|+ $(if $condition:expr)?, $action:expr) => {
-        let is_wrong = ($($crate::mistakes::by_name::$mistake.is_planted())||+) $(&& $condition)?;
+        let is_wrong = ($($crate::mistakes::Mistake::$mistake.is_planted())||+) $(&& $condition)?;
         if is_wrong {
             $action;
         }
     };
 }
 
-/// Declares an enum of mistakes, each with its name on the command line.
-macro_rules! plantable_mistakes {
-    ($(#[$doc:meta])* $kind:ident { $($(#[$variant_doc:meta])* $variant:ident => $name:literal,)* }) => {
-        $(#[$doc])*
+/// Declares the mistakes, each with its name on the command line.
+macro_rules! mistakes {
+    ($($(#[$about:meta])* $variant:ident => $name:literal,)*) => {
+        /// A mistake that every node of a timeline makes.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub enum $kind {
-            $($(#[$variant_doc])* $variant,)*
+        pub enum Mistake {
+            $($(#[$about])* $variant,)*
         }
 
-        impl $kind {
+        impl Mistake {
             /// Each with its name on the command line.
             pub const ALL: &[(Self, &'static str)] = &[$((Self::$variant, $name),)*];
-
-            /// Its name on the command line.
-            #[inline]
-            #[must_use]
-            pub const fn name(self) -> &'static str {
-                Self::ALL[self as usize].1
-            }
-
-            /// Whether this timeline has the mistake.
-            #[cfg(madsim)]
-            #[inline]
-            #[must_use]
-            pub fn is_planted(self) -> bool {
-                $crate::mistakes::is_planted(self.name())
-            }
-
-            /// Makes it the one mistake of this timeline.
-            #[cfg(madsim)]
-            pub fn plant(self) {
-                $crate::mistakes::plant(self.name());
-            }
         }
     };
 }
 
-mod engine;
-mod group;
-mod migration;
-mod node;
-mod replication;
-mod search;
-
-pub use engine::EngineMistake;
-pub use group::GroupMistake;
-pub use migration::MigrationMistake;
-pub use node::NodeMistake;
-pub use replication::ReplicationMistake;
-pub use search::SearchMistake;
-
-/// The names that `planted!` accepts.
-#[doc(hidden)]
-pub mod by_name {
-    pub use super::{
-        EngineMistake::*, GroupMistake::*, MigrationMistake::*, NodeMistake::*, ReplicationMistake::*, SearchMistake::*,
-    };
-
-    /// For switching off an assertion that would find these mistakes before a judge can.
-    pub struct AnyEngineMistake;
-
-    #[cfg(madsim)]
-    impl AnyEngineMistake {
-        #[must_use]
-        pub fn is_planted(&self) -> bool {
-            super::EngineMistake::ALL.iter().any(|(mistake, _)| mistake.is_planted())
-        }
-    }
+mistakes! {
+    /// Replies do not wait for the log.
+    EarlyReply => "early-reply",
+    /// A read does not wait for the write that it saw.
+    UnheldRead => "unheld-read",
+    /// Replay drops times to live, so expired keys return.
+    ForgottenTimeToLive => "forgotten-ttl",
+    /// The newest waiter for a key is served first.
+    Overtaking => "overtaking",
+    /// Only one waiter is served when several items arrive.
+    ForgottenWaiter => "forgotten-waiter",
+    /// Replies that still wait are given to the next connection with the buffers.
+    MixedReplies => "mixed-replies",
+    /// A slow reader's replies are made without end.
+    UnboundedOutput => "unbounded-output",
+    /// A push is dropped now and then.
+    LostPush => "lost-push",
+    /// A script lets go of its shards between two of its changes.
+    EarlyRelease => "early-release",
+    /// A start with `appendonly yes` loads old append-only files although the snapshot is newer.
+    StaleLogWins => "stale-log-wins",
+    /// A batch's writes get the durability that holds at the end of the batch.
+    LatePromise => "late-promise",
+    /// A read that shares its shard returns an expired key.
+    SharedReadOfExpired => "shared-read-of-expired",
+    /// EXEC ignores changes to watched keys.
+    MissedWatch => "missed-watch",
+    /// The pop of a blocked client is not logged.
+    UnloggedServing => "unlogged-serving",
+    /// A transaction's records are logged without MULTI and EXEC.
+    SplitTransaction => "split-transaction",
+    /// Readers of a replica get in between the commands of a transaction.
+    HalfTransaction => "half-transaction",
+    /// A replica judges expiry by its own clock when it applies the stream.
+    ReplicaExpires => "replica-expires",
+    /// An election needs one promise too few.
+    OnePromiseTooFew => "one-promise-too-few",
+    /// Reads are not confirmed.
+    UnconfirmedReads => "unconfirmed-reads",
+    /// A link to the primary needs a fresh answer of the name server.
+    NamesForgotten => "names-forgotten",
+    /// A copy of a folder at another address takes the addresses of its map for true.
+    CopyDialsOriginal => "copy-dials-original",
+    /// The changes between the last mark and the fence are not sent.
+    TailNotSent => "tail-not-sent",
+    /// A node that has been removed from its cluster lets CLUSTER RESET erase its keys.
+    LastCopyErased => "last-copy-erased",
+    /// A key that changes during a checkpoint counts as clean behind it.
+    ChangedMarkedClean => "changed-marked-clean",
+    /// A query takes the newest version, although changes are still queued.
+    QueueNotAwaited => "queue-not-awaited",
+    /// A series is loaded without the open buckets of its rules.
+    OpenBucketLost => "open-bucket-lost",
 }
 
 #[cfg(madsim)]
 thread_local! {
-    /// The name of this timeline's mistake. Empty without one.
-    static PLANTED: std::cell::Cell<&'static str> = const { std::cell::Cell::new("") };
+    static PLANTED: std::cell::Cell<Option<Mistake>> = const { std::cell::Cell::new(None) };
 }
 
-/// Whether this timeline's mistake has that name.
-#[cfg(madsim)]
-#[inline]
-fn is_planted(name: &str) -> bool {
-    PLANTED.get() == name
-}
-
-/// Chooses this timeline's mistake.
-#[cfg(madsim)]
-fn plant(name: &'static str) {
-    PLANTED.set(name);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn names<Kind>(all: &[(Kind, &'static str)]) -> Vec<&'static str> {
-        all.iter().map(|(_, name)| *name).collect()
+impl Mistake {
+    /// Its name on the command line.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        Self::ALL[self as usize].1
     }
 
-    #[test]
-    fn no_two_mistakes_share_a_name() {
-        let kinds = [
-            names(NodeMistake::ALL),
-            names(ReplicationMistake::ALL),
-            names(GroupMistake::ALL),
-            names(MigrationMistake::ALL),
-            names(EngineMistake::ALL),
-            names(SearchMistake::ALL),
-        ];
-        let mut seen = std::collections::BTreeSet::new();
-        for name in kinds.concat() {
-            assert!(seen.insert(name), "{name} would plant two mistakes");
-        }
-    }
-
-    #[test]
+    /// Whether this timeline has the mistake.
     #[cfg(madsim)]
-    fn an_action_needs_one_of_its_mistakes_and_its_condition() {
-        let next = |sent: u64| {
-            let round = sent + 1;
-            planted!(RoundReused, let round = round - 1);
-            planted!(NoFence | LostPush if sent == 1 || sent == 3, return None);
-            Some(round)
-        };
-        assert_eq!([1, 2, 3].map(next), [Some(2), Some(3), Some(4)]);
-        GroupMistake::RoundReused.plant();
-        assert_eq!([1, 2, 3].map(next), [Some(1), Some(2), Some(3)]);
-        MigrationMistake::NoFence.plant();
-        assert_eq!([1, 2, 3].map(next), [None, Some(3), None]);
+    #[inline]
+    #[must_use]
+    pub fn is_planted(self) -> bool {
+        PLANTED.get() == Some(self)
+    }
+
+    /// Makes it the one mistake of this timeline.
+    #[cfg(madsim)]
+    pub fn plant(self) {
+        PLANTED.set(Some(self));
     }
 }

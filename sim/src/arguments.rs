@@ -41,6 +41,8 @@ pub struct SimArguments {
     pub html: Option<PathBuf>,
     /// `--reach-all`: a campaign must use every command and directive.
     pub must_reach_all: bool,
+    /// `--counts`: a replay prints what a campaign reads, and no report.
+    pub prints_counts: bool,
     /// `--list`: a campaign prints the arguments of each timeline.
     pub lists: bool,
     /// `--with PART,PART` and `--lasting[=NAME]`: the parts to add.
@@ -49,12 +51,11 @@ pub struct SimArguments {
     pub without: Vec<String>,
 }
 
-/// How to call it.
 /// What `--help` prints.
 pub const USAGE: &str = "run --seeds A..B [--reach-all] [--list] | replay SEED [--trace] [--html FILE] | shrink SEED
     | check-replay A..B | mutants A..B | score A..B | regressions
     [--workload FILE.lua [--topology node | replicas:2 | group:3 | cluster:3x2] [--config FILE]]
-    [--scenario mixed | node | swarm | replication | group | cluster | mishaps | engine | search | a planted mistake]
+    [--scenario mixed | stories | swarm | replication | group | cluster | mishaps | engine | search | a planted mistake]
     [--jobs N] [--with PART,PART] [--without PART,PART] [--lasting[=NAME]]";
 
 /// The words that start the simulator, for the lines that a person shall type.
@@ -72,9 +73,9 @@ pub fn quoted(word: &str) -> String {
 /// Reads the words after the program's name.
 pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArguments> {
     let (mut positional, mut seeds, mut without) = (Vec::new(), None, Vec::new());
-    let (mut scenario, mut jobs, mut trace) = (Scenario::Node, 2, false);
+    let (mut scenario, mut jobs, mut trace) = (Scenario::Mixed, 2, false);
     let (mut html, mut must_reach_all) = (None, false);
-    let (mut lists, mut with) = (false, Vec::new());
+    let (mut lists, mut with, mut prints_counts) = (false, Vec::new(), false);
     while let Some(word) = words.next() {
         let mut value = || words.next().with_context(|| format!("{word} needs a value"));
         match word.as_str() {
@@ -85,6 +86,7 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArgum
             "--html" => html = Some(PathBuf::from(value()?)),
             "--reach-all" => must_reach_all = true,
             "--with" => with.extend(value()?.split(',').map(str::to_owned)),
+            "--counts" => prints_counts = true,
             "--list" => lists = true,
             "--trace" => trace = true,
             // The alias in .cargo/config.toml already ends cargo's own options, and people end them again.
@@ -112,7 +114,7 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArgum
     if !with.is_empty() && task == SimTask::Regressions {
         bail!("each regression names its own parts");
     }
-    Ok(SimArguments { task, scenario, jobs, trace, html, must_reach_all, lists, with, without })
+    Ok(SimArguments { task, scenario, jobs, trace, html, must_reach_all, prints_counts, lists, with, without })
 }
 
 fn range(text: &str) -> anyhow::Result<Range<u64>> {
@@ -134,8 +136,8 @@ mod tests {
         assert_eq!(arguments.task, SimTask::Run(5..9));
         assert_eq!(arguments.jobs, 3);
         assert_eq!(read("-- --trace replay 7").unwrap().task, SimTask::Replay(7));
-        assert_eq!(read("replay 7 --without cuts,bank").unwrap().without, ["cuts", "bank"]);
-        assert_eq!(read("replay 7 --with bank --lasting=deaf").unwrap().with, ["bank", "lasting=deaf"]);
+        assert_eq!(read("replay 7 --without cuts,ledger").unwrap().without, ["cuts", "ledger"]);
+        assert_eq!(read("replay 7 --with ledger --lasting=deaf").unwrap().with, ["ledger", "lasting=deaf"]);
         assert_eq!(read("shrink 7").unwrap().task, SimTask::Shrink(7));
         assert_eq!(read("check-replay 0..2").unwrap().task, SimTask::CheckReplay(0..2));
         assert_eq!(read("mutants 0..2").unwrap().task, SimTask::Mutants(0..2));

@@ -82,8 +82,23 @@ impl CampaignPlan {
 
     /// Runs one seed to its end, in a process of its own.
     pub fn one(&self, seed: u64) -> anyhow::Result<Output> {
+        self.one_with(seed, &["--counts"])
+    }
+
+    /// Runs a failing seed again, and prints its report. Only that run pays for the record of all requests.
+    pub fn explain(&self, seed: u64) {
+        match self.one_with(seed, &[]) {
+            Ok(output) => {
+                let text = [output.stdout, output.stderr].concat();
+                String::from_utf8_lossy(&text).lines().for_each(|line| println!("    {line:.2000}"));
+            }
+            Err(error) => println!("    {error:#}"),
+        }
+    }
+
+    fn one_with(&self, seed: u64, words: &[&str]) -> anyhow::Result<Output> {
         let mut command = Command::new(std::env::current_exe().context("find this program")?);
-        command.args(self.arguments(seed)).args(&self.passed_on);
+        command.args(self.arguments(seed)).args(&self.passed_on).args(words);
         if let Some(directory) = &self.directory {
             command.current_dir(directory);
         }
@@ -250,21 +265,18 @@ pub fn regressions(plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
     Ok(report.finish())
 }
 
-/// Prints a seed's result, its output, and the command that replays it.
-pub fn report(seed: u64, plan: &CampaignPlan, ending: TimelineResult, output: &Output) {
+/// Prints a seed's result, its report, and the command that replays it.
+pub fn report(seed: u64, plan: &CampaignPlan, ending: TimelineResult) {
     println!("{ending:?}: replay with `{} --trace`", plan.replay_line(seed));
-    for text in [&output.stdout, &output.stderr] {
-        for line in String::from_utf8_lossy(text).lines() {
-            println!("    {}", line.chars().take(500).collect::<String>());
-        }
-    }
+    plan.explain(seed);
 }
 
 /// Tests the simulator: how many seeds it takes to find each planted mistake. All must be found, each by a timeline that
 /// passes without the mistake.
 pub fn mutants(seeds: &Range<u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
-    let scenarios = plan.scenario.mistakes();
-    anyhow::ensure!(!scenarios.is_empty(), "the scenario {} has no planted mistakes", plan.scenario);
+    let scenarios: Vec<Scenario> =
+        Scenario::planted().filter(|it| [Scenario::Mixed, *it].contains(&plan.scenario)).collect();
+    anyhow::ensure!(!scenarios.is_empty(), "the scenario {} has no planted mistake", plan.scenario);
     let (mut counts, mut missed) = (Vec::new(), 0);
     for scenario in scenarios {
         let plan = CampaignPlan { scenario, ..plan.clone() };
@@ -282,7 +294,7 @@ pub fn mutants(seeds: &Range<u64>, plan: &CampaignPlan) -> anyhow::Result<Timeli
             let control = CampaignPlan { without: [&plan.without[..], &["mistake".into()]].concat(), ..plan.clone() };
             let output = control.one(seed)?;
             if ending_of(&output) != TimelineResult::Passed {
-                report(seed, &control, ending_of(&output), &output);
+                report(seed, &control, ending_of(&output));
                 found = None;
             }
         }

@@ -7,6 +7,8 @@ use crate::random::SeededRandom;
 pub struct Chances {
     /// A core is preempted at one in so many takes and releases of shards.
     pub preemption_one_in: u64,
+    /// The same where it hands something to another thread.
+    pub handover_one_in: u64,
     /// The time of one step of a command's effort. It is far above the real time, because simulated values are small.
     pub step_ns: u64,
     /// How often each rare outcome may be injected. The bound lets the judges demand progress all the same.
@@ -21,6 +23,7 @@ impl Chances {
             preemption_one_in: *random.pick(&[0, 0, 0, 0, 16, 128]),
             step_ns: *random.pick(&[0, 0, 0, 0, 10_000, 100_000]),
             rare_outcomes_max: *random.pick(&[0, 0, 2, 8]),
+            handover_one_in: *random.pick(&[0, 0, 0, 0, 32, 256]),
         }
     }
 
@@ -30,7 +33,12 @@ impl Chances {
         use simurgh_kernel::simulation::preemption::Preemption;
         use simurgh_protocol::marks::Mark;
 
-        Preemption { at_shards_one_in: self.preemption_one_in, step_ns: self.step_ns }.put_in_force();
+        Preemption {
+            at_shards_one_in: self.preemption_one_in,
+            at_locks_one_in: self.handover_one_in,
+            step_ns: self.step_ns,
+        }
+        .put_in_force();
         let mut outcomes = std::collections::BTreeMap::new();
         Mark::inject_by(move |mark| {
             let (one_in, left, random) = outcomes.entry(mark).or_insert_with(|| {

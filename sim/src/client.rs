@@ -357,3 +357,13 @@ pub fn number(value: &Value) -> Option<i64> {
         _ => None,
     }
 }
+
+/// Whether the reply refuses the request, for a reason that faults explain.
+pub fn is_refusal(reply: &Value) -> bool {
+    const CODES: &str =
+        "ASK BUSY CLUSTERDOWN EXECABORT LOADING MASTERDOWN MISCONF MOVED NOREPLICAS OOM READONLY REDIRECT TRYAGAIN";
+    let Value::Error(_) = reply else { return false };
+    let error = text(reply);
+    let code = error.split(' ').next().unwrap_or_default();
+    CODES.split(' ').any(|known| known == code) || error.starts_with("Timeout limit")
+}

@@ -23,10 +23,12 @@ pub mod custom;
 pub mod director;
 pub mod disk;
 pub mod engine;
+#[cfg(madsim)]
+mod explanation;
 pub mod features;
-pub mod flawed;
 #[cfg(madsim)]
 pub mod group;
+pub mod habits;
 pub mod judge;
 #[cfg(madsim)]
 pub mod lives;
@@ -35,6 +37,7 @@ pub mod operator;
 pub mod options;
 pub mod random;
 pub mod recording;
+pub mod reference;
 #[cfg(madsim)]
 pub mod replication;
 #[cfg(madsim)]
@@ -49,6 +52,7 @@ pub mod settings;
 #[cfg(madsim)]
 pub mod shrink;
 pub mod steering;
+pub mod story;
 pub mod subprocess;
 pub mod swarm;
 pub mod tally;

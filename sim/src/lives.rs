@@ -9,8 +9,7 @@ use simurgh_kernel::time;
 
 use crate::director::Steps;
 use crate::disk::{DiskFaults, INJECTED};
-use crate::flawed::FlawedDisk;
-use crate::options::{Crash, Scenario};
+use crate::options::Crash;
 use crate::random::SeededRandom;
 use crate::settings::{PersistenceSettings, persistence_settings};
 use crate::steering::moments;
@@ -141,13 +140,9 @@ impl ServerMachine {
     }
 
     fn start(&mut self) {
-        let flaw = match self.world.options.scenario {
-            Scenario::Flawed(flaw) if self.world.options.is_planted => Some(flaw),
-            _ => None,
-        };
         let persistence = PersistenceSettings { mode: self.world.options.mode, ..PersistenceSettings::default() };
         let settings = persistence_settings(self.world.options.threads, self.world.options.shards, persistence);
-        self.task = Some(self.world.start_on(&self.node, FlawedDisk::over(self.node.platter.mount(), flaw), settings));
+        self.task = Some(self.world.start(&self.node, settings));
     }
 
     /// Asks the server to end, and waits for it. One that was still starting may end at once, as without the request it

@@ -20,9 +20,9 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         return Ok(custom::run(&workload, &arguments, plan).into());
     }
     anyhow::ensure!(scenario != Scenario::Custom, "this scenario needs --workload FILE");
-    let ending = match arguments.task {
+    let ending = match arguments.task.clone() {
         SimTask::Run(seeds) | SimTask::Score(seeds) => campaign::run(seeds, &plan)?,
-        SimTask::Replay(seed) => runner::one(seed, &plan, arguments.trace, arguments.html)?,
+        SimTask::Replay(seed) => runner::one(seed, &plan, &arguments)?,
         SimTask::Shrink(seed) => shrink::shrink(seed, plan)?,
         SimTask::Regressions => campaign::regressions(&plan)?,
         SimTask::Mutants(seeds) => campaign::mutants(&seeds, &plan)?,

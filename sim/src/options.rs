@@ -22,8 +22,9 @@ use crate::chance::Chances;
 use crate::disk::DiskFaults;
 use crate::features::Feature;
 use crate::random::SeededRandom;
-pub use crate::scenario::{Flaw, Scenario};
+pub use crate::scenario::Scenario;
 use crate::steering::Branch;
+use crate::story::scene::Scene;
 use crate::swarm::plan::SwarmPlan;
 use crate::trouble::Trouble;
 use crate::workload;
@@ -105,6 +106,8 @@ pub struct TimelineOptions {
     pub course: Course,
     /// The features that are added to the course.
     pub added: Vec<Feature>,
+    /// The event, the fault and the topology of the course `scenes`.
+    pub scene: Option<Scene>,
     /// The number of nodes.
     pub nodes: usize,
     /// The number of groups that they form.
@@ -198,6 +201,7 @@ impl TimelineOptions {
             mode,
             added: Vec::new(),
             course: Course::draw(seed, presets::courses_of(scenario)),
+            scene: None,
             nodes: 1,
             groups: 1,
             steps: 0,
@@ -232,8 +236,7 @@ impl TimelineOptions {
         self.is_disk_blocking = self.lasting.is_some();
         self.clients.retain(|name, _| ["register", "append", "commands"].contains(name));
         match self.course {
-            _ if matches!(self.scenario, Scenario::Engine(_)) && self.nodes == 1 => self.clients = workload::draw(self),
-            Course::Swarm if !matches!(self.scenario, Scenario::Engine(_)) => self.swarm.focus(),
+            Course::Swarm => self.swarm.focus(),
             Course::Faults | Course::Operator => {
                 self.clients.clear();
                 self.crashes.retain(|_| self.course == Course::Operator);
@@ -253,11 +256,6 @@ impl TimelineOptions {
     /// Whether clients change shelves of documents.
     pub fn has_search(&self) -> bool {
         self.has_workload("shelver")
-    }
-
-    /// Whether the timeline is there to test the judge of time series. Judges that compare copies must not come before it.
-    pub fn has_series_mistake(&self) -> bool {
-        matches!(self.scenario, Scenario::Search(Some(_))) && self.has_workload("meter")
     }
 
     /// Damage can be distinguished from a torn write only if the disk let the node write its seals.

@@ -1,4 +1,4 @@
-//! Records the requests, replies and faults of a timeline, for its picture. Nothing is kept unless a picture is wanted.
+//! Records the requests, replies and faults of a timeline, for its report and its picture. A campaign keeps nothing.
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -9,8 +9,8 @@ use simurgh_judges::picture::{Fault, Operation, Picture};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use crate::request;
 use crate::world::node::name_of;
+use crate::{request, trace};
 
 /// The longest text of a request or a reply.
 const TEXT_MAX: usize = 400;
@@ -19,6 +19,8 @@ const TEXT_MAX: usize = 400;
 struct Recording {
     operations: Vec<Operation>,
     faults: Vec<Fault>,
+    /// Whether each request and reply is printed at once.
+    is_traced: bool,
 }
 
 thread_local! {
@@ -28,8 +30,8 @@ thread_local! {
 }
 
 /// Begins to record.
-pub fn begin() {
-    RECORDING.set(Some(Recording::default()));
+pub fn begin(is_traced: bool) {
+    RECORDING.set(Some(Recording { is_traced, ..Recording::default() }));
 }
 
 /// Runs a client's task, so that its operations get a lane with this name and number.
@@ -47,7 +49,7 @@ pub async fn named<T>(name: &'static str, index: u64, task: impl Future<Output =
 /// Records a request. Returns its number, for [`answered`].
 pub fn sent(node: SocketAddr, words: &[&[u8]]) -> Option<usize> {
     RECORDING.with_borrow_mut(|recording| {
-        let operations = &mut recording.as_mut()?.operations;
+        let Recording { operations, is_traced, .. } = recording.as_mut()?;
         let (name, index) = CLIENT.get();
         let client = format!("{name}-{index}");
         let mut keys: Vec<String> = request::keys(words).iter().map(|key| key.escape_ascii().to_string()).collect();
@@ -65,6 +67,9 @@ pub fn sent(node: SocketAddr, words: &[&[u8]]) -> Option<usize> {
             reply: String::new(),
             keys,
         });
+        if let Some(sent) = operations.last().filter(|_| *is_traced) {
+            trace::print(&sent.client, format_args!("to {}: {}", sent.node, sent.request));
+        }
         Some(operations.len() - 1)
     })
 }
@@ -72,7 +77,9 @@ pub fn sent(node: SocketAddr, words: &[&[u8]]) -> Option<usize> {
 /// Records the reply to a request.
 pub fn answered(number: usize, reply: &Value) {
     RECORDING.with_borrow_mut(|recording| {
-        if let Some(operation) = recording.as_mut().and_then(|recording| recording.operations.get_mut(number)) {
+        if let Some(Recording { operations, is_traced, .. }) = recording
+            && let Some(operation) = operations.get_mut(number)
+        {
             operation.end_ns = Some(time::monotonic_ns());
             let text = match reply {
                 Value::Error(text) => format!("-{}", text.escape_ascii()),
@@ -80,6 +87,9 @@ pub fn answered(number: usize, reply: &Value) {
                 other => format!("{other:?}"),
             };
             operation.reply = text.chars().take(TEXT_MAX).collect();
+            if *is_traced {
+                trace::print(&operation.client, format_args!("{:.40} -> {}", operation.request, operation.reply));
+            }
         }
     });
 }
@@ -107,7 +117,7 @@ pub fn life(node: String, begins: bool) {
 
 /// Ends the recording. The picture shows the keys that a finding names between backticks, or else all keys.
 pub fn picture(title: String, findings: Vec<String>) -> Option<Picture> {
-    let Recording { mut operations, faults } = RECORDING.take()?;
+    let Recording { mut operations, faults, .. } = RECORDING.take()?;
     let mut keys: Vec<String> = findings.iter().flat_map(|finding| named_keys(finding)).map(str::to_owned).collect();
     keys.retain(|key| operations.iter().any(|operation| operation.keys.contains(key)));
     // Requests without keys are always drawn, and these would only hide the others.

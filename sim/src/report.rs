@@ -33,7 +33,7 @@ impl CampaignReport {
         tally.iter_mut().for_each(|tally| self.pairs.take_from(tally));
         self.coverage.note(tally.as_ref());
         if ending.is_failure() {
-            report(seed, plan, ending, output);
+            report(seed, plan, ending);
         }
         self.worst = self.worst.max(ending);
     }
@@ -69,7 +69,8 @@ impl CampaignReport {
 
     /// Prints the sums, and returns the gravest ending.
     pub fn finish(self) -> TimelineResult {
-        let TimelineTally { operations, linearized, serialized, searched, .. } = self.coverage.sum;
+        let TimelineTally { operations, linearized, serialized, searched, stories, referenced, .. } = self.coverage.sum;
+        println!("{stories} stories told, {referenced} commands compared with the reference");
         println!(
             "{operations} operations answered, {linearized} judged for linearizability, {serialized} steps of transactions \
              judged for serializability, {searched} answers of queries judged; {:.0} timelines a minute",

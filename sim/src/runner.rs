@@ -15,6 +15,7 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::{Context as LayerContext, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
+use crate::arguments::SimArguments;
 use crate::campaign::CampaignPlan;
 use crate::features::Feature;
 use crate::group::SPOILED_COMMAND;
@@ -23,7 +24,7 @@ use crate::steering::moments;
 use crate::tally::{self, TimelineTally};
 use crate::trace::Trace;
 use crate::world::Finding;
-use crate::{recording, timeline, workload};
+use crate::{explanation, habits, recording, timeline, workload};
 
 /// The prefix of the output line with a timeline's tally.
 pub const TALLY: &str = "tally ";
@@ -68,17 +69,21 @@ impl TimelineResult {
     }
 }
 
-/// Runs one timeline. `print` shows its events, and `picture` names an HTML file to draw it into.
-pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>) -> anyhow::Result<TimelineResult> {
-    let picture = picture.map(|path| PictureFile { path, title: plan.replay_line(seed) });
-    if picture.is_some() {
-        recording::begin();
+/// Runs one timeline.
+pub fn one(seed: u64, plan: &CampaignPlan, arguments: &SimArguments) -> anyhow::Result<TimelineResult> {
+    let print = arguments.trace;
+    let picture = arguments.html.clone().map(|path| PictureFile { path, title: plan.replay_line(seed) });
+    if !arguments.prints_counts {
+        recording::begin(print);
     }
     fail_on_panic(picture.clone());
+    habits::draw(seed);
     let errors = Errors::default();
     errors.catch(print);
     let (options, scenario) = (plan.options(seed)?, plan.scenario);
-    println!("{options:?}");
+    if print {
+        println!("{options:?}");
+    }
     let is_unfit =
         |part: &&String| workload::ALL.iter().any(|it| it.name == *part) && !options.clients.contains_key(&part[..]);
     plan.with.iter().filter(is_unfit).for_each(|part| println!("{part} is left out: it does not fit this timeline"));
@@ -89,16 +94,14 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         // Only with this knob do the small values of a timeline go over to pages.
         let wants_pages = scenario.is_sound() && options.adds(Feature::Engine);
         let mut draws = (0..).map(|attempt| sim_hooks::knobs::draw(seed ^ (attempt << 40)));
-        println!("knobs: {}", draws.find(|small| !wants_pages || small.contains("ValuePart")).unwrap_or_default());
+        let knobs = draws.find(|small| !wants_pages || small.contains("ValuePart")).unwrap_or_default();
+        if print {
+            println!("knobs: {knobs}");
+        }
     }
     match scenario {
         Scenario::Mutant(mistake) if options.is_planted => mistake.plant(),
         Scenario::Leaking(leak) => sim_hooks::leak(leak),
-        Scenario::Replication(Some(mistake)) if options.is_planted => mistake.plant(),
-        Scenario::Group(Some(mistake)) if options.is_planted => mistake.plant(),
-        Scenario::Cluster(Some(mistake)) if options.is_planted => mistake.plant(),
-        Scenario::Engine(Some(mistake)) if options.is_planted => mistake.plant(),
-        Scenario::Search(Some(mistake)) if options.is_planted => mistake.plant(),
         _ => {}
     }
     let may_diverge = options.swarm.may_diverge();
@@ -118,21 +121,28 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     let is_failed_read = |line: &String| has_failed_read && line.contains("an overwritten key cannot be read");
     let unexplained = errors.unexplained().filter(|line| !(may_diverge && is_divergence(line) || is_failed_read(line)));
     findings.extend(unexplained.map(|line| (Finding::Broken, format!("an error was logged: {line}"))));
-    for (finding, what) in &findings {
-        println!("{finding:?}: {what}");
+    explain(findings.iter().map(|(finding, what)| format!("{finding:?}: {what}")).collect(), picture.as_ref())?;
+    if arguments.prints_counts {
+        println!("{TALLY}{}", serde_json::to_string(&tally_of(lasted_ms))?);
+        println!("{MOMENTS}{}", moments.join("|"));
+        println!("{} turns of tasks", threads::turns());
     }
-    println!("{TALLY}{}", serde_json::to_string(&tally_of(lasted_ms))?);
-    println!("{MOMENTS}{}", moments.join("|"));
-    println!("{} turns of tasks", threads::turns());
     println!("hash {:032x} of {} events", trace.hash(), trace.count());
-    if let Some(picture) = picture {
-        picture.write(findings.iter().map(|(finding, what)| format!("{finding:?}: {what}")).collect())?;
-    }
     Ok(match findings.iter().map(|(finding, _)| *finding).min() {
         None => TimelineResult::Passed,
         Some(Finding::Broken) => TimelineResult::Broken,
         Some(Finding::Stuck) => TimelineResult::Stuck,
     })
+}
+
+/// Prints the first finding with the events that have led to it, and draws the picture. Later findings mostly follow from the first.
+fn explain(mut findings: Vec<String>, file: Option<&PictureFile>) -> anyhow::Result<()> {
+    findings.truncate(1);
+    println!("{}", findings.first().map_or("Passed.", String::as_str));
+    let title = file.map(|file| file.title.clone()).unwrap_or_default();
+    let Some(picture) = recording::picture(title, findings) else { return Ok(()) };
+    picture.findings.iter().for_each(|finding| explanation::print(finding, &picture));
+    file.map_or(Ok(()), |file| file.save(&picture))
 }
 
 /// Where the picture of a timeline goes.
@@ -143,10 +153,6 @@ pub(crate) struct PictureFile {
 }
 
 impl PictureFile {
-    fn write(&self, findings: Vec<String>) -> anyhow::Result<()> {
-        self.save(&recording::picture(self.title.clone(), findings).context("nothing was recorded")?)
-    }
-
     #[allow(clippy::disallowed_methods, reason = "the file is outside of every simulation")]
     pub fn save(&self, picture: &Picture) -> anyhow::Result<()> {
         std::fs::write(&self.path, picture.html()).with_context(|| format!("write {}", self.path.display()))?;
@@ -172,13 +178,12 @@ pub(crate) fn fail_on_panic(picture: Option<PictureFile>) {
         }
         let (ending, what) = if panic.payload().is::<OutOfTurns>() {
             let what = format!("Stuck: the timeline has not ended after {TURNS_MAX} turns of its tasks");
-            println!("{what}");
             (TimelineResult::Stuck, what)
         } else {
             usual(panic);
-            (TimelineResult::Crashed, panic.to_string())
+            (TimelineResult::Crashed, format!("Crashed: {panic}"))
         };
-        if let Some(Err(error)) = picture.as_ref().map(|picture| picture.write(vec![what])) {
+        if let Err(error) = explain(vec![what], picture.as_ref()) {
             eprintln!("{error:#}");
         }
         std::process::exit(i32::from(ending.code()));

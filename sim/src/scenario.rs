@@ -4,55 +4,37 @@ use std::fmt;
 use std::str::FromStr;
 
 use simurgh_kernel::sim_hooks::Leak;
-use simurgh_protocol::mistakes::{
-    EngineMistake, GroupMistake, MigrationMistake, NodeMistake, ReplicationMistake, SearchMistake,
-};
+use simurgh_protocol::mistakes::Mistake;
 
 /// What `--scenario` names. [`crate::options::presets`] says what each one fixes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scenario {
     /// Nothing is fixed.
     Mixed,
-    /// Mostly one to three nodes, whose timelines are the cheapest.
-    Node,
+    /// Short stories, one scene after the other.
+    Stories,
     /// The swarm.
     Swarm,
-    /// A node with one planted mistake, which the judges must find.
-    Mutant(NodeMistake),
-    /// A node that makes a mistake with its files, which the judges must find.
-    Flawed(Flaw),
-    /// A node that the real world gets into, which comparing two runs of a seed must show.
-    Leaking(Leak),
-    /// Several nodes that replicate, with or without a planted mistake.
-    Replication(Option<ReplicationMistake>),
-    /// Nodes that elect their primary, with or without a planted mistake.
-    Group(Option<GroupMistake>),
-    /// A group with a planted excess, which a judge of cost must find.
-    Excessive(Excess),
-    /// Groups that move slots, with or without a planted mistake.
-    Cluster(Option<MigrationMistake>),
+    /// Several nodes that replicate.
+    Replication,
+    /// Nodes that elect their primary.
+    Group,
+    /// Groups that move slots.
+    Cluster,
     /// A cluster whose operator sends any command to any node.
     Mishaps,
-    /// Nodes with a storage engine, with or without a planted mistake.
-    Engine(Option<EngineMistake>),
-    /// The workloads of search and of time series, with or without a planted mistake.
-    Search(Option<SearchMistake>),
+    /// Nodes with a storage engine.
+    Engine,
+    /// The workloads of search and of time series.
+    Search,
+    /// Nodes with one planted mistake, which its judge must find.
+    Mutant(Mistake),
+    /// A group with a planted excess, which a judge of cost must find.
+    Excessive(Excess),
+    /// A node that the real world gets into, which comparing two runs of a seed must show.
+    Leaking(Leak),
     /// Whole nodes under the workload that `--workload` names.
     Custom,
-}
-
-crate::named_enum! {
-    /// A mistake that a node makes with its files.
-    Flaw, "flaw" {
-        /// The manifest is renamed before its contents are synced.
-        UnsyncedManifest = "unsynced-manifest",
-        /// A rewrite's base is renamed before its contents are synced.
-        UnsyncedBase = "unsynced-base",
-        /// Directories are never synced.
-        ForgottenRename = "forgotten-rename",
-        /// Replaced files are deleted before the new manifest is in place.
-        EarlyTidying = "early-tidying",
-    }
 }
 
 crate::named_enum! {
@@ -91,38 +73,20 @@ impl Scenario {
     /// The scenarios without a mistake.
     const SOUND: [Self; 9] = [
         Self::Mixed,
-        Self::Node,
+        Self::Stories,
         Self::Swarm,
-        Self::Replication(None),
-        Self::Group(None),
-        Self::Cluster(None),
+        Self::Replication,
+        Self::Group,
+        Self::Cluster,
         Self::Mishaps,
-        Self::Engine(None),
-        Self::Search(None),
+        Self::Engine,
+        Self::Search,
     ];
 
-    /// The scenarios that `mutants` tries for this one.
-    pub fn mistakes(self) -> Vec<Self> {
-        fn each<M: Copy>(all: &[(M, &str)], scenario: fn(M) -> Scenario) -> Vec<Scenario> {
-            all.iter().map(|(mistake, _)| scenario(*mistake)).collect()
-        }
-        match self {
-            Self::Mixed => Self::SOUND[1..8].iter().flat_map(|scenario| scenario.mistakes()).collect(),
-            Self::Node => {
-                let flawed = Flaw::ALL.iter().copied().map(Self::Flawed).collect();
-                [each(NodeMistake::ALL, Self::Mutant), flawed, Self::Search(None).mistakes()].concat()
-            }
-            Self::Group(None) => {
-                let excessive = Excess::ALL.iter().copied().map(Self::Excessive).collect();
-                [each(GroupMistake::ALL, |it| Self::Group(Some(it))), excessive].concat()
-            }
-            Self::Replication(None) => each(ReplicationMistake::ALL, |it| Self::Replication(Some(it))),
-            Self::Cluster(None) => each(MigrationMistake::ALL, |it| Self::Cluster(Some(it))),
-            Self::Engine(None) => each(EngineMistake::ALL, |it| Self::Engine(Some(it))),
-            Self::Search(None) => each(SearchMistake::ALL, |it| Self::Search(Some(it))),
-            Self::Swarm | Self::Mishaps | Self::Custom => Vec::new(),
-            _ => vec![self],
-        }
+    /// Every scenario with a planted mistake or excess.
+    pub fn planted() -> impl Iterator<Item = Self> {
+        let mutants = Mistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
+        mutants.chain(Excess::ALL.iter().copied().map(Self::Excessive))
     }
 
     /// Every scenario that the real world gets into.
@@ -132,7 +96,7 @@ impl Scenario {
 
     /// Every scenario.
     pub fn all() -> impl Iterator<Item = Self> {
-        Self::SOUND.into_iter().chain([Self::Custom]).chain(Self::Mixed.mistakes()).chain(Self::leaking())
+        Self::SOUND.into_iter().chain([Self::Custom]).chain(Self::planted()).chain(Self::leaking())
     }
 
     /// Whether the simulator's own workloads run, with no mistake planted.
@@ -152,21 +116,15 @@ impl FromStr for Scenario {
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Node => f.write_str("node"),
-            Self::Replication(None) => f.write_str("replication"),
-            Self::Replication(Some(mistake)) => write!(f, "replication-{}", mistake.name()),
-            Self::Group(None) => f.write_str("group"),
-            Self::Group(Some(mistake)) => write!(f, "group-{}", mistake.name()),
-            Self::Cluster(None) => f.write_str("cluster"),
-            Self::Cluster(Some(mistake)) => write!(f, "cluster-{}", mistake.name()),
-            Self::Engine(None) => f.write_str("engine"),
-            Self::Engine(Some(mistake)) => write!(f, "engine-{}", mistake.name()),
-            Self::Search(None) => f.write_str("search"),
-            Self::Search(Some(mistake)) => write!(f, "search-{}", mistake.name()),
+            Self::Stories => f.write_str("stories"),
+            Self::Replication => f.write_str("replication"),
+            Self::Group => f.write_str("group"),
+            Self::Cluster => f.write_str("cluster"),
+            Self::Engine => f.write_str("engine"),
+            Self::Search => f.write_str("search"),
             Self::Swarm => f.write_str("swarm"),
             Self::Custom => f.write_str("workload"),
             Self::Mutant(mistake) => write!(f, "mutant-{}", mistake.name()),
-            Self::Flawed(flaw) => write!(f, "flawed-{flaw}"),
             Self::Excessive(excess) => write!(f, "excess-{excess}"),
             Self::Mixed => f.write_str("mixed"),
             Self::Mishaps => f.write_str("mishaps"),

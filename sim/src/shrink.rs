@@ -23,12 +23,10 @@ pub fn shrink(seed: u64, mut plan: CampaignPlan) -> anyhow::Result<TimelineResul
         is_same
     };
     remove_parts(seed, &mut plan, |plan| Ok(plan.options(seed)?.parts()), still_fails)?;
-    println!("{tries} timelines tried; what is left:");
-    println!("    {:?}", plan.options(seed)?);
-    let output = plan.one(seed)?;
-    for line in String::from_utf8_lossy(&output.stdout).lines().skip(1) {
-        println!("    {}", line.chars().take(1000).collect::<String>());
-    }
+    let mut parts = plan.options(seed)?.parts();
+    parts.retain(|part| !part.contains("-beyond-"));
+    println!("{tries} timelines tried; what is left: {}", parts.join(" "));
+    plan.explain(seed);
     println!("replay with `{} --trace`", plan.replay_line(seed));
     Ok(wanted)
 }
@@ -43,7 +41,7 @@ pub(crate) fn remove_parts(
     loop {
         let before = plan.without.len();
         for part in parts(plan)? {
-            if plan.without.contains(&part) {
+            if plan.without.contains(&part) || !parts(plan)?.contains(&part) {
                 continue;
             }
             let smaller =

@@ -42,7 +42,7 @@ pub const CLASSES: [(&str, &str); 24] = [
 pub const STOCKED: &str = "the stock was complete";
 
 /// The coverage points in the simulator's own code.
-pub const POINTS: [&str; 32] = [
+pub const POINTS: [&str; 31] = [
     STOCKED,
     "a drill has passed",
     "a crash inside recovery",
@@ -57,7 +57,6 @@ pub const POINTS: [&str; 32] = [
     "a wiped disk was started from",
     "an expired key was looked at after the clock stepped back",
     "a wait ended with nothing",
-    "a transaction met a changed watch",
     "a script was killed",
     "a reader waited for output of over a megabyte",
     "a witness looked again after a crash",
@@ -127,6 +126,18 @@ const SERIES_POINTS: [&str; 5] = [
     "a lost series was replaced",
 ];
 
+/// The points of the scenario `stories`.
+const STORY_POINTS: [&str; 8] = [
+    "a transaction met a changed watch",
+    "a waiting command of a story was served",
+    "a key of a story was evicted",
+    "a story lost a write that was not promised",
+    "a story went on at another primary",
+    "a story was read at a replica",
+    "stories were compared with a disk after a power loss",
+    "stories were compared with a snapshot",
+];
+
 /// The points that only added features reach.
 const MIXED_POINTS: [&str; 2] = ["a group has changed its secret", "a procedure met faults"];
 
@@ -147,6 +158,10 @@ pub struct TimelineTally {
     pub serialized: u64,
     /// Answers of queries that were judged against a scan.
     pub searched: u64,
+    /// Stories that were told.
+    pub stories: u64,
+    /// Commands that the reference has run too.
+    pub referenced: u64,
     /// Milliseconds of virtual time.
     pub lasted_ms: u64,
 }
@@ -158,6 +173,8 @@ impl TimelineTally {
         self.linearized += tally.linearized;
         self.serialized += tally.serialized;
         self.searched += tally.searched;
+        self.stories += tally.stories;
+        self.referenced += tally.referenced;
         let counts = [&mut self.fired, &mut self.reached, &mut self.used];
         for (into, from) in counts.into_iter().zip([&tally.fired, &tally.reached, &tally.used]) {
             from.iter().for_each(|(name, count)| *into.entry(name.clone()).or_default() += count);
@@ -207,9 +224,18 @@ pub fn fired_times(class: &'static str, times: u64) {
 /// A point was reached.
 pub fn reach(point: &'static str) {
     debug_assert!(
-        [&POINTS[..], &GROUP_POINTS, &CLUSTER_POINTS, &ENGINE_POINTS, &MIXED_POINTS, &MISHAP_POINTS, &SERIES_POINTS]
-            .iter()
-            .any(|list| list.contains(&point)),
+        [
+            &POINTS[..],
+            &GROUP_POINTS,
+            &CLUSTER_POINTS,
+            &ENGINE_POINTS,
+            &MIXED_POINTS,
+            &MISHAP_POINTS,
+            &SERIES_POINTS,
+            &STORY_POINTS
+        ]
+        .iter()
+        .any(|list| list.contains(&point)),
         "{point} is a point"
     );
     TALLY.with_borrow_mut(|tally| *tally.reached.entry(point.into()).or_default() += 1);
@@ -247,6 +273,16 @@ pub fn searched() {
     TALLY.with_borrow_mut(|tally| tally.searched += 1);
 }
 
+/// A story begins.
+pub fn story() {
+    TALLY.with_borrow_mut(|tally| tally.stories += 1);
+}
+
+/// The reference runs a command.
+pub fn referenced() {
+    TALLY.with_borrow_mut(|tally| tally.referenced += 1);
+}
+
 /// Everything so far.
 pub fn tally() -> TimelineTally {
     TALLY.with_borrow(Clone::clone)
@@ -255,13 +291,13 @@ pub fn tally() -> TimelineTally {
 /// The marks of the server, or the points of the simulator, that a campaign of this scenario must reach.
 pub fn marks_of(scenario: Scenario) -> Vec<&'static str> {
     match scenario {
-        Scenario::Mixed => [Mark::ALL, &MIXED_POINTS].concat(),
-        Scenario::Node => POINTS.into(),
-        Scenario::Group(None) => GROUP_POINTS.into(),
-        Scenario::Cluster(None) => CLUSTER_POINTS.into(),
+        Scenario::Mixed => [Mark::ALL, &POINTS, &MIXED_POINTS].concat(),
+        Scenario::Stories => STORY_POINTS.into(),
+        Scenario::Group => GROUP_POINTS.into(),
+        Scenario::Cluster => CLUSTER_POINTS.into(),
         Scenario::Mishaps => MISHAP_POINTS.into(),
-        Scenario::Engine(None) => ENGINE_POINTS.into(),
-        Scenario::Search(None) => SERIES_POINTS.into(),
+        Scenario::Engine => ENGINE_POINTS.into(),
+        Scenario::Search => SERIES_POINTS.into(),
         _ => Vec::new(),
     }
 }

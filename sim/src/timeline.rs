@@ -13,17 +13,15 @@ use simurgh_protocol::resp::decode::Value;
 use crate::audit::Way;
 use crate::client::SimClient;
 use crate::director::{self, direct, drills};
-use crate::disk::{DiskFaults, Platter};
 use crate::features::Feature;
 use crate::lives::ServerMachine;
 use crate::options::{Course, Scenario, TimelineOptions};
-use crate::settings::{PersistenceSettings, persistence_settings};
 use crate::steering::moments;
 use crate::trace::Trace;
 use crate::verdict::{self, LastLook};
-use crate::workload::{self, Histories, append, bank, counter, groups, mirror, queue, search, series, stock, swap};
-use crate::world::{Finding, SimNode, SimWorld};
-use crate::{audit, cluster, group, operator, recording, replication, swarm, tally, trouble};
+use crate::workload::{self, Histories, append, groups, queue, scripts, search, series, stock};
+use crate::world::{Finding, SimWorld};
+use crate::{audit, cluster, group, operator, recording, reference, replication, story, swarm, tally, trouble};
 
 /// How long anything may take once nothing goes wrong any more.
 pub const PATIENCE: Duration = Duration::from_secs(400);
@@ -39,6 +37,7 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
     let world = SimWorld::new(options, trace);
     moments::begin(&world);
     crate::rules::watch(&world);
+    reference::watch(&world);
     audit::start(&world);
     let mut clients = ClientMachine::start(&world);
     let machine = clients.machine;
@@ -53,10 +52,12 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
         Course::Mishaps => _ = machine.spawn(cluster::run_mishaps(world.clone())).output().await,
         Course::Cluster => _ = machine.spawn(cluster::run(world.clone())).output().await,
         Course::Operator => _ = machine.spawn(operator::lives::run(world.clone())).output().await,
+        Course::Stories => _ = machine.spawn(story::run(world.clone())).output().await,
         Course::Swarm => _ = machine.spawn(swarm::run(world.clone())).output().await,
     }
     // In the other courses a fault may outlast the timeline.
-    let is_healed = !matches!(world.options.course, Course::Operator | Course::Swarm | Course::Mishaps);
+    let is_healed =
+        !matches!(world.options.course, Course::Operator | Course::Swarm | Course::Mishaps | Course::Stories);
     if is_healed {
         clients.finish_and_judge(&world).await;
     }
@@ -100,11 +101,6 @@ struct ClientMachine {
 impl ClientMachine {
     fn start(world: &SimWorld) -> Self {
         let machine = Machine::new("clients", CLIENTS);
-        if stock::has_reference(&world.options) {
-            let persistence = PersistenceSettings { append_only: false, ..PersistenceSettings::default() };
-            let platter = Platter::new(0, DiskFaults::default());
-            world.start(&SimNode::new(stock::REFERENCE, platter), persistence_settings(1, 1, persistence));
-        }
         let histories = Histories::default();
         let mut tasks = Vec::new();
         for workload in workload::ALL {
@@ -179,14 +175,13 @@ async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<L
     }
     insist!(client.call(&[b"SET", b"alive", b"1"]));
     insist!(append::look(&world, &appends, &mut client));
-    insist!(bank::audit(&world, "last look", &mut client));
-    insist!(mirror::look(&world, "last look", &mut client));
+    insist!(scripts::audit(&world, "last look", &mut client));
+    story::aside::judge(&world).await;
     if world.nodes.len() == 1 {
         insist!(reload(&world, &mut client));
     }
-    let (counter, swapped) = (insist!(counter::read(&mut client)), insist!(swap::read(&mut client)));
     let (crew, queues) = (insist!(groups::look(&mut client)), insist!(queue::read(&mut client)));
-    Some(LastLook { counter, swapped, crew, queues })
+    Some(LastLook { crew, queues })
 }
 
 /// A server that forgets its keys and reads its log, or a snapshot that it has made, has the same keys as before.

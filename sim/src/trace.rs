@@ -44,14 +44,7 @@ impl Trace {
         let seed = u64::try_from(*hash & u128::from(u64::MAX)).unwrap_or(0) ^ at_ns;
         *hash = hash.rotate_left(1) ^ xxh3_128_with_seed(line.as_bytes(), seed);
         if *print {
-            println!("{:>13.6} ms {line}", at_ns as f64 / 1e6);
-        }
-    }
-
-    /// Prints an event that follows from those in the hash. The text is made only if the trace is printed.
-    pub fn note_lazily(&self, who: &str, what: impl FnOnce() -> String) {
-        if self.events().print {
-            println!("{:>13.6} ms {who}: {}", time::monotonic_ns() as f64 / 1e6, what());
+            self::print(who, what);
         }
     }
 
@@ -68,4 +61,9 @@ impl Trace {
     fn events(&self) -> MutexGuard<'_, Events> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Prints a line of the trace, with the present time.
+pub fn print(who: &str, what: impl Display) {
+    println!("{:>13.6} ms {who}: {what}", time::monotonic_ns() as f64 / 1e6);
 }

@@ -18,7 +18,7 @@ const LEAK_SEEDS: u64 = 10;
 /// Checks the seeds, and that a leak would be seen.
 pub fn check(seeds: &Range<u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
     let mut ending = TimelineResult::Passed;
-    if plan.scenario == Scenario::Node {
+    if plan.scenario == Scenario::Mixed {
         for scenario in Scenario::leaking() {
             let leaking = CampaignPlan { scenario, with: Vec::new(), ..plan.clone() };
             let seen = (0..LEAK_SEEDS).try_fold(None, |seen, seed| match seen {

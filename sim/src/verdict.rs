@@ -3,7 +3,7 @@
 use crate::judge::append::ListTransaction;
 use crate::judge::linear::{InitialValue, Linearizability, RegisterOperation};
 use crate::judge::queue::{FinalQueues, QueuePeriod};
-use crate::judge::{self, consumer_group, counting, linear};
+use crate::judge::{self, consumer_group, linear};
 use crate::tally;
 use crate::workload::{Histories, append};
 use crate::world::{Finding, SimWorld};
@@ -18,10 +18,6 @@ pub fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Verdict {
 
 /// The data at the end of the timeline.
 pub struct LastLook {
-    /// The counter that INCR changes.
-    pub counter: i64,
-    /// The counter that WATCH guards.
-    pub swapped: i64,
     /// The queues.
     pub queues: FinalQueues,
     /// The stream of the consumer group.
@@ -78,7 +74,6 @@ pub fn judge(world: &SimWorld, histories: &Histories, end: Option<&LastLook>) {
     let is_lossless = periods.len() == 1;
     for period in periods {
         judge_queues(world, histories, &period);
-        judge_counters(world, histories, &period);
         judge_registers(world, histories, &period);
         judge_appends(world, histories, &period);
         if let Some(what) = histories.searches.judge(&|from_ns, to_ns| period.contains(from_ns, Some(to_ns))) {
@@ -124,17 +119,6 @@ fn judge_queues(world: &SimWorld, histories: &Histories, period: &LosslessPeriod
     }
 }
 
-fn judge_counters(world: &SimWorld, histories: &Histories, period: &LosslessPeriod) {
-    for (key, history) in [("counter", &histories.increments), ("swapped", &histories.swaps)] {
-        let mut increments = history.increments();
-        increments.retain(|one| period.contains(one.invoked_ns, one.answer.map(|(ns, _)| ns)));
-        tally::linearized(increments.len());
-        if let Some(wrong) = counting::judge(&increments) {
-            world.find(Finding::Broken, format!("the counter `{key}`: {wrong}"));
-        }
-    }
-}
-
 fn judge_registers(world: &SimWorld, histories: &Histories, period: &LosslessPeriod) {
     for (key, operations) in histories.registers.keys().into_iter().enumerate() {
         let operations: Vec<_> = operations.into_iter().filter_map(|operation| period.view(operation)).collect();
@@ -142,7 +126,10 @@ fn judge_registers(world: &SimWorld, histories: &Histories, period: &LosslessPer
         match linear::judge(&operations, period.before) {
             Linearizability::Linearizable => {}
             Linearizability::Impossible => {
-                world.find(Finding::Broken, format!("`register:{key}` has no order: {operations:?}"));
+                world.find(
+                    Finding::Broken,
+                    format!("no order of the requests on `register:{key}` explains their replies"),
+                );
             }
             Linearizability::Undecided => world.find(Finding::Broken, format!("`register:{key}` could not be judged")),
         }
@@ -167,11 +154,6 @@ fn lists_in(finding: &str) -> Vec<String> {
 }
 
 fn judge_end(world: &SimWorld, histories: &Histories, end: &LastLook) {
-    for (history, end) in [(&histories.increments, end.counter), (&histories.swaps, end.swapped)] {
-        if let Some(what) = counting::judge_end(&history.increments(), end) {
-            world.find(Finding::Broken, format!("a counter {what}"));
-        }
-    }
     if let Some(what) = consumer_group::judge(&histories.crew.history(), &end.crew) {
         world.find(Finding::Broken, format!("the consumer group: {what}"));
     }

@@ -15,7 +15,7 @@ def stages(plan: Plan) -> Iterator[Stage]:
     commands = plan.amount(75_000, 20_000_000)
     yield with_harness("differential-redis-8.2", f"target/debug/differential --seed {plan.seed} --commands {commands}")
     yield simulating("simulator-regressions", f"{SIMULATOR} regressions")
-    mixed = f"{SIMULATOR} run --scenario mixed --seeds {plan.seeds(30, 20_000)} {plan.amount('', '--reach-all')}"
+    mixed = f"{SIMULATOR} run --seeds {plan.seeds(30, 20_000)} {plan.amount('', '--reach-all')}"
     yield simulating("simulator-mixed", mixed)
     yield step("lints", "cargo clippy --locked --all-targets --features simurgh/wasm -- -D warnings")
     yield step("format", "cargo fmt --all --check")

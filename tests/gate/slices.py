@@ -90,10 +90,13 @@ def server(plan: Plan) -> Iterator[Stage]:
 
 def simulator(plan: Plan) -> Iterator[Stage]:
     # With fewer than about 1,200 seeds, it is luck whether every command and directive is used.
-    swarm = f"{SIMULATOR} run --seeds {plan.seeds(1400, 20_000)} --reach-all"
+    swarm = f"{SIMULATOR} run --scenario swarm --seeds {plan.seeds(1400, 20_000)} --reach-all"
     simulated = "sim/ protocol/ actors/node/ actors/store/ actors/log/ storage/keyspace/"
     yield simulating("simulator", swarm, about=simulated)
     for name, scenario, seeds, about in [
+        # Any 91 seeds in a row have each pair of the parts of a story.
+        ("stories", "stories", plan.seeds(91, 9100), f"{simulated} {COMMANDS}"),
+        ("faults", "mixed --with faults", plan.seeds(150, 5000), simulated),
         ("replication", "replication", plan.seeds(25, 10_000), REPLICATION),
         ("group", "group", plan.seeds(88, 40_000), GROUPS),
         ("cluster", "cluster", plan.seeds(36, 25_000), SLOTS),
@@ -107,7 +110,6 @@ def simulator(plan: Plan) -> Iterator[Stage]:
     ]:
         yield simulating(f"simulator-{name}", f"{SIMULATOR} run --scenario {scenario} --seeds {seeds}", about=about)
     yield simulating("same-seed-twice", f"{SIMULATOR} check-replay {plan.seeds(20, 200)}", about="sim/ actors/kernel/")
-    yield simulating("same-mix-twice", f"{SIMULATOR} check-replay {plan.seeds(8, 200)} --scenario mixed", about="sim/")
     yield simulating("workloads", f"tests/workloads/run {SIMULATOR}", about="tests/workloads/ sim/src/custom")
     kernel = f"cargo test --locked -p simurgh-kernel --lib {SIMULATOR_BUILD}"
     yield simulating("simulated-kernel", kernel, about="kernel/src/simulat kernel/src/net/simulat")
@@ -117,9 +119,8 @@ def simulator(plan: Plan) -> Iterator[Stage]:
 
 def mistakes(plan: Plan) -> Iterator[Stage]:
     """Whether the simulator and the stress run find what was planted for them."""
-    for scenario in "node", "replication", "group", "cluster", "engine":
-        search = f"{SIMULATOR} mutants 0..{plan.amount(2000, 5000)} --scenario {scenario}"
-        yield simulating(f"{scenario}-mistakes", search, about="/mistakes /judge")
+    search = f"{SIMULATOR} mutants 0..{plan.amount(2000, 5000)}"
+    yield simulating("planted-mistakes", search, about="/mistakes /judge /reference/")
     planted = partial(serving, needs=("build-planted",), width=ALONE, about="/stress/")
     rare = plan.amount("", "tests/stress/planted --no-build --seconds 7200 write-after-kill\n")
     yield planted("stress-finds-faults", f"{rare}tests/stress/planted --no-build")

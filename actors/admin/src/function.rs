@@ -8,7 +8,7 @@ use crate::options::at_most;
 use simurgh_node::client::Client;
 use simurgh_node::replies::{bulk_array, number_field, text_field};
 use simurgh_protocol::command::replies::help as write_help;
-use simurgh_protocol::{Args, CommandError, Reply, planted};
+use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_script_registry::engines::tidy_engines;
 use simurgh_script_registry::functions::{Libraries, LoadRules, LoadTimeLimit, register};
 use simurgh_script_registry::replay::{collision, policy};
@@ -66,7 +66,6 @@ pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// Notes a change of the libraries, which is logged as `words`.
 fn log_change<'a>(client: &mut Client, words: impl ExactSizeIterator<Item = &'a [u8]> + Clone) {
-    planted!(UnloggedLibrary, return);
     let database = client.session.database;
     let effects = &mut client.effects;
     effects.begin();

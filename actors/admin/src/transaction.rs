@@ -97,7 +97,6 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
         return Ok(());
     }
     let has_engine = client.node.store().engine().is_some();
-    planted!(ExecWithoutKeys, let has_engine = false);
     let loaded = if has_engine { Residence(&client.session).load_transaction(args, shards) } else { Ok(()) };
     let Some(transaction) = client.session.transaction.take() else {
         return Err(CommandError::Text("ERR EXEC without MULTI"));

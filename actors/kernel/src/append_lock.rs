@@ -14,6 +14,7 @@
 #![allow(unsafe_code)]
 
 use crate::lock::ignore_poison;
+use crate::sim_hooks::CriticalSection;
 use crate::spin::atomic::{AtomicPtr, AtomicU64};
 use crate::spin::{self, Mutex, MutexGuard};
 use std::ops::{Deref, DerefMut};
@@ -78,6 +79,7 @@ pub struct AppendLock<T> {
 pub struct AppendGuard<'a, T: Appendable> {
     window: &'a Window,
     guarded: MutexGuard<'a, Guarded<T>>,
+    _section: CriticalSection,
 }
 
 fn window_bytes(buffer: &Vec<u8>) -> u64 {
@@ -131,7 +133,7 @@ impl<T: Appendable> AppendLock<T> {
                 guarded.state.note_appended(reserved as usize, window.copied.load(Relaxed) >> BYTE_BITS);
             }
         }
-        AppendGuard { window, guarded }
+        AppendGuard { window, guarded, _section: CriticalSection::enter() }
     }
 }
 

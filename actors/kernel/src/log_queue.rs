@@ -82,8 +82,9 @@ impl LogQueue {
 
     fn wait_until_written(&self, state: LockGuard<'_, QueueState>, patience: Duration) {
         let wanted = state.queued_count;
-        let waited = self.written.wait_timeout_while(state, patience, |state| state.written_count < wanted);
-        let (mut state, outcome) = ignore_poison(waited);
+        let (mut state, outcome) = state.wait(|state| {
+            ignore_poison(self.written.wait_timeout_while(state, patience, |it| it.written_count < wanted))
+        });
         state.is_behind |= outcome.timed_out();
     }
 
@@ -106,8 +107,9 @@ impl LogQueue {
 
     /// Waits for lines. Returns them, and how many were dropped behind them.
     fn take_lines(&self) -> (Vec<(Level, Vec<u8>)>, u64) {
-        let waited = self.queued.wait_while(self.state.lock(), |state| state.lines.is_empty());
-        let mut state = ignore_poison(waited);
+        let wait =
+            |state| (ignore_poison(self.queued.wait_while(state, |it: &mut QueueState| it.lines.is_empty())), ());
+        let (mut state, ()) = self.state.lock().wait(wait);
         state.bytes = 0;
         (std::mem::take(&mut state.lines), std::mem::take(&mut state.dropped_count))
     }

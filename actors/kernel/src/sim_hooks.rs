@@ -34,6 +34,17 @@ mod mode {
     #[inline(always)]
     pub const fn may_be_preempted() {}
 
+    /// The time for which a thread has a lock. Only the simulator counts these.
+    #[derive(Debug)]
+    pub(crate) struct CriticalSection;
+
+    impl CriticalSection {
+        #[inline(always)]
+        pub const fn enter() -> Self {
+            Self
+        }
+    }
+
     /// Does nothing outside the simulator.
     #[inline(always)]
     pub fn take_time(_steps: impl FnOnce() -> usize) {}
@@ -55,6 +66,7 @@ mod mode {
     use std::cell::{Cell, RefCell};
 
     use super::Leak;
+    pub(crate) use crate::simulation::preemption::CriticalSection;
     pub use crate::simulation::preemption::{may_be_preempted, take_time, without_stops};
 
     type Judge = Box<dyn FnMut(&dyn Any)>;

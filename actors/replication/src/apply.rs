@@ -81,7 +81,6 @@ fn second_in(command: &PrimaryCommand<'_>) -> Option<i64> {
 impl StreamApplier {
     pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
         let database = node.store().log().head().database as usize;
-        planted!(ForgottenDatabase, let database = 0);
         if database >= node.store().layout().databases {
             return Err(too_few_databases());
         }
@@ -227,7 +226,6 @@ impl StreamApplier {
             }
         }
         let passed_on = undoing.map_or(applied, |undoing| undoing.conclude(node));
-        planted!(UncountedPing if commands.bytes == b"*1\r\n$4\r\nPING\r\n", let passed_on = &[]);
         session.end_batch(&mut held, passed_on);
         node.store().news().announce(Topic::Applied);
         Ok(applied.len())
@@ -250,7 +248,6 @@ impl StreamApplier {
     pub async fn acknowledgement(&mut self, is_due: bool, lacks_write: bool) -> Option<Vec<u8>> {
         let is_awaited = self.awaited_sync().is_some();
         let withholds = lacks_write || self.node.store().awaits_base();
-        planted!(AckWithoutBase, let withholds = false);
         if !(self.note_syncs() && is_awaited || self.is_asked || is_due || self.is_withheld && !withholds) {
             return None;
         }

@@ -17,7 +17,6 @@ use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time::seconds_since;
 use simurgh_kernel::{sim_hooks, time};
 use simurgh_log::{LogEvent, Promise, StreamEvent, StreamHead, Wish};
-use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
@@ -173,11 +172,8 @@ impl PrimaryLink<'_> {
         progress.uncommitted.push(head.offset, head.file_position);
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
         let synced = log.kept(Promise::Synced);
-        planted!(AckReceived, let synced = head.file_position);
         let has_file = log.status().stage.is_as_promised();
-        let may_acknowledge = has_file;
-        planted!(AckBeforeBase, let may_acknowledge = true);
-        if may_acknowledge {
+        if has_file {
             progress.synced_offset = progress.unsynced.offset_within(synced).unwrap_or(progress.synced_offset);
             progress.unsynced.forget_before(progress.synced_offset);
         }
@@ -197,7 +193,6 @@ impl PrimaryLink<'_> {
     /// Releases the replies of this node's clients up to the committed offset.
     fn note_commit(&self, progress: &mut MemberProgress, offset: u64, applied: u64) {
         let store = self.node.store();
-        planted!(MemberShowsUncommitted, let offset = u64::MAX);
         let position = progress.uncommitted.position_within(offset).filter(|_| offset > 0);
         progress.uncommitted.forget_before(offset);
         if let Some(position) = position.filter(|position| *position > store.log().kept(Promise::Quorum)) {

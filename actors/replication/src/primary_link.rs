@@ -232,7 +232,6 @@ impl<'a> PrimaryLink<'a> {
         let live = self.node.configuration().current();
         let config = &live.config.replication;
         let reached = history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset));
-        planted!(PsyncOffByOne, let reached = reached.map(|(id, offset)| (id, offset - 1)));
         let secret = live.settings.secret(ConfigKey::GroupSecret).unwrap_or_default();
         // While a group gets its first secret, the primary may or may not have it, so every other attempt tries it.
         let attempts =

@@ -19,7 +19,6 @@ use simurgh_kernel::{core, time};
 use simurgh_log::{Ancestry, LogEvent, Promise, StreamEvent, fresh_id};
 use simurgh_node::Node;
 use simurgh_protocol::config::DisklessLoad;
-use simurgh_protocol::planted;
 use simurgh_storage::Shard;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::loading::{LoadedData, Loader};
@@ -59,10 +58,6 @@ impl PrimaryLink<'_> {
     pub(super) async fn receive_snapshot(&mut self, id: ReplicationId, offset: u64) -> Result<(), LinkError> {
         let (node, store) = (self.node, self.node.store());
         self.set_stage(UpstreamStage::Sync { read: 0, total: 0 });
-        planted!(EarlySwap | DataDroppedEarly, {
-            let empty = Loader::start(store, Shard::all(store.layout())).await?.finish().await?;
-            store.adopt_snapshot(&mut store.shards().suspend().await, empty, id, offset);
-        });
         let frame = PayloadFrame::parse(&self.read_line().await?)?;
         // After a mark, the stream waits for an acknowledgement.
         self.sends_acks |= matches!(frame, PayloadFrame::Mark(_));

@@ -28,7 +28,7 @@ use simurgh_log::{Ancestry, Promise, Sources, StreamEvent, StreamReader, Subscri
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::HostPort;
-use simurgh_protocol::{planted, sometimes};
+use simurgh_protocol::sometimes;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
 use simurgh_store::news::Topic;
@@ -156,7 +156,6 @@ impl ReplicaLink<'_> {
         if self.try_continue(readable_from).await? {
             tracing::info!("Partial resynchronization request from {address} accepted");
         } else {
-            planted!(NoFullSync if self.request != SyncRequest::Full, return Err(LinkError::Closed));
             self.node.stats().sync_full.add(1);
             self.send_snapshot().await?;
             // An index may have come while the snapshot was awaited.
@@ -188,7 +187,6 @@ impl ReplicaLink<'_> {
             "+CONTINUE\r\n".to_owned()
         };
         self.write(line.as_bytes()).await?;
-        planted!(SelectAfterContinue, self.write(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n").await?);
         self.write_from_files(&first_bytes).await?;
         Ok(true)
     }
@@ -242,7 +240,6 @@ impl ReplicaLink<'_> {
         if bytes.is_empty() {
             return Ok(());
         }
-        planted!(GapInStream, return Ok(()));
         let store = self.node.store();
         self.wait(store.log().until_kept(self.client.core(), self.promise(), store.log().head().file_position)).await?;
         self.check_applicable(bytes).await?;
@@ -269,7 +266,6 @@ impl ReplicaLink<'_> {
         if let Some(claim) = self.profile.member {
             return self.feed_member(claim).await;
         }
-        planted!(NewlineInStream, self.write(b"\n").await?);
         loop {
             let read = self.poll_with(|link, cx| {
                 link.reader.as_ref().expect("a sync has its reader").poll_read(cx.waker(), &mut bytes)

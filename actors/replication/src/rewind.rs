@@ -18,7 +18,7 @@ use simurgh_log::{Ancestry, AofStage, Fork, StreamEvent};
 use simurgh_node::Node;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::encode_command;
-use simurgh_protocol::{planted, sometimes};
+use simurgh_protocol::sometimes;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
@@ -106,7 +106,6 @@ impl Rewound {
             ancestry: &self.ancestry,
             is_own: true,
         };
-        planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
         let note = CutNote { end, id: origin.id, offset: origin.offset };
         let is_noted = store.files().kept.note_cut(&DataFolder::of(store), note).await;
         RoleState::of(node).hear_primary(epoch, PrimaryNews::LoadedFiles);

@@ -16,7 +16,6 @@ use simurgh_kernel::{core, sim_hooks, time};
 use simurgh_log::{Sources, StreamHead, SubscriptionEnd, fresh_id};
 use simurgh_node::Node;
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::planted;
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::facts::HistoryOffered;
 use simurgh_store::news::Topic;
@@ -103,7 +102,6 @@ impl<'a> ReplicaLink<'a> {
     /// A replica looks for the mark in the last bytes that it has read, so the stream waits for its first acknowledgement.
     async fn finish_with(&mut self, mark: &str) -> Result<(), LinkError> {
         self.has_acknowledged = self.profile.snapshot_only;
-        planted!(StreamBeforeAck, self.has_acknowledged = true);
         self.set_stage(ReplicaStage::Online);
         self.write(mark.as_bytes()).await?;
         if self.has_acknowledged {
@@ -286,7 +284,6 @@ impl<'a> ReplicaLink<'a> {
 fn has_data(node: &Node) -> bool {
     let replication = node.store().replication();
     let is_flushed = node.store().is_flushed();
-    planted!(EmptySnapshot, let is_flushed = false);
     !is_flushed && (!replication.is_replica() || node.store().log().has_backlog())
 }
 
@@ -310,7 +307,6 @@ async fn await_more_replicas(node: &Node, since_ns: u64) {
 
 /// Fails if the replica could not load the snapshot. It would drop its own data before it noticed.
 pub(super) fn check_readable(all: &mut AllShards<'_>, support: FieldExpirySupport) -> Result<(), String> {
-    planted!(UnreadableSnapshot, return Ok(()));
     let Some(key) = all.survey().hash_with_expiry.filter(|_| support == FieldExpirySupport::Unknown) else {
         return Ok(());
     };

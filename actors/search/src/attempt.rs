@@ -11,7 +11,7 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::execution::eviction::make_room;
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::{CommandError, planted, sometimes};
+use simurgh_protocol::{CommandError, sometimes};
 use simurgh_search::{Activity, Budget, Hits, Part, Request, Scope, SearchError, Statistics};
 use simurgh_storage::feed::Keeper;
 use simurgh_storage::{Key, SLOTS};
@@ -177,7 +177,6 @@ impl<'a> Attempt<'a> {
     ) -> Result<R, Setback> {
         let opened = self.open(request.definition().expect("a request that reads an index names one").name());
         let answers = opened.state.answers(request) || request.is_info();
-        planted!(HalfBuiltAnswers, let answers = true);
         if !answers {
             return Err(Setback::Unbuilt(opened.member));
         }

@@ -2,9 +2,14 @@
 
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId};
-use simurgh_kernel::sim_hooks::report_fact;
+use simurgh_kernel::sim_hooks::{self, report_fact};
 use simurgh_log::LogFact;
+use simurgh_protocol::Args;
+use simurgh_protocol::command::{DataCommand, Origin};
+use simurgh_protocol::config::MaxMemoryPolicy;
+use simurgh_protocol::resp::Protocol;
 use simurgh_storage::aof::manifest::Manifest;
+use simurgh_storage::{Context, HandlerSettings};
 use std::sync::Arc;
 
 /// Something that a node relies on from now on, also after a power loss.
@@ -17,6 +22,71 @@ pub enum DiskFact {
     ManifestInstalled { folder: String, manifest: Box<Manifest> },
     /// The append-only file is synced up to this position.
     LogSynced(u64),
+}
+
+/// The handler of a data command has run, and its shards are still held. So these facts come in the order of the commits of each key.
+#[derive(Clone, Debug)]
+pub struct Executed {
+    /// The command.
+    pub command: DataCommand,
+    /// Its name and arguments.
+    pub words: Vec<Vec<u8>>,
+    /// The client's database.
+    pub database: usize,
+    /// The time at which it has run.
+    pub now_ms: i64,
+    /// Where it comes from.
+    pub origin: Origin,
+    /// The protocol of its reply.
+    pub protocol: Protocol,
+    /// The settings that it has run under.
+    pub settings: HandlerSettings,
+    /// Whether a read leaves the expired keys that it meets.
+    pub keeps_expired: bool,
+    /// Whether the node records its changes. Otherwise [`Removed`] names no key.
+    pub is_recorded: bool,
+    /// Whether it has found nothing, and waits.
+    pub has_blocked: bool,
+    /// Its reply, unless a part of it is outside the buffer.
+    pub reply: Option<Vec<u8>>,
+}
+
+impl Executed {
+    /// Reports the command whose reply begins at `reply_start`, unless it has done nothing and runs again with more shards.
+    #[inline(always)]
+    pub fn report(command: DataCommand, cx: &Context<'_>, args: &Args<'_>, reply_start: usize) {
+        if !sim_hooks::is_on() || cx.effects.lacking.is_some() || matches!(cx.origin, Origin::Primary | Origin::Import)
+        {
+            return;
+        }
+        let is_whole = !cx.effects.has_unusual_reply && !cx.reply.is_stopped();
+        report_fact(|| Self {
+            command,
+            words: args.from(0).map(<[u8]>::to_vec).collect(),
+            database: cx.database,
+            now_ms: cx.now_ms,
+            origin: cx.origin,
+            protocol: cx.reply.protocol(),
+            settings: cx.settings.clone(),
+            keeps_expired: cx.effects.keeps_expired,
+            is_recorded: cx.effects.recording,
+            has_blocked: cx.effects.block.is_some(),
+            reply: cx.reply.bytes().get(reply_start..).filter(|_| is_whole).map(<[u8]>::to_vec),
+        });
+    }
+}
+
+/// A node appends these records to its stream at once.
+#[derive(Clone, Debug)]
+pub struct Recorded(pub Vec<u8>);
+
+/// A node is about to commit a change that no client has asked for, such as an expiry or an eviction.
+#[derive(Clone, Debug)]
+pub struct Removed {
+    /// Each run of records, with its database.
+    pub records: Vec<(usize, Vec<u8>)>,
+    /// The policy, if the node has a limit for which it evicts.
+    pub policy: Option<MaxMemoryPolicy>,
 }
 
 /// A primary has stopped taking writes, and still holds all shards.

@@ -3,7 +3,6 @@
 use super::message::Beacon;
 use super::names::{GroupId, LogEnd, NodeId};
 use super::versions::ProtocolVersion;
-use simurgh_protocol::planted;
 use std::collections::BTreeMap;
 
 /// Room for nodes outside the map, such as those that want to join.
@@ -39,7 +38,6 @@ pub(super) struct PeerTable {
 
 impl PeerTable {
     fn memory_before(&self, node: NodeId, run: u64) -> Option<&Memory> {
-        planted!(OldCopyTrusted, return None);
         self.memories.get(&node).filter(|memory| memory.run != run)
     }
 

@@ -5,7 +5,6 @@
 
 use super::map::copies_needed;
 use super::names::{Members, NodeId};
-use simurgh_protocol::planted;
 use std::collections::{BTreeMap, VecDeque};
 
 const CHECKPOINTS_MAX: usize = 4096;
@@ -138,7 +137,6 @@ impl Quorum {
         let values = || self.others.values().map(&of).chain([own]);
         let members = self.others.len() + 1;
         let needed = copies_needed(members, self.is_unanimous);
-        planted!(UnsortedPositions, let needed = 1);
         values().filter(|value| values().filter(|other| other >= value).count() >= needed).max().unwrap_or(0)
     }
 
@@ -168,11 +166,6 @@ impl Quorum {
             self.committed_position = self.committed_position.max(Some(position));
             self.checkpoints.forget_before(offset);
         }
-        planted!(EarlierEpochCommits if self.committed_offset.is_none(), {
-            let earlier = self.of_majority(u64::MAX, |progress| progress.synced_offset);
-            self.committed_offset = Some(earlier).filter(|earlier| *earlier > 0);
-            self.committed_position = self.committed_offset.map(|_| self.first_position);
-        });
     }
 
     /// The offset that a majority has synced. `None` until that includes the epoch's first record.
@@ -191,7 +184,6 @@ impl Quorum {
     #[must_use]
     pub fn confirmed_round(&self, asked: u64) -> Option<u64> {
         let may_read = self.committed_offset.is_some();
-        planted!(ReadBeforeCommit, let may_read = true);
         may_read.then(|| self.of_majority(asked, |progress| progress.round))
     }
 

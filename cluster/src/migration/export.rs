@@ -92,11 +92,6 @@ impl ExportMachine {
 
     /// Notes the end of the step.
     pub fn on(&mut self, event: ExportEvent) {
-        planted!(FenceLiftedInDoubt, {
-            if let (ExportStep::Finish { .. }, ExportEvent::Failed(reason)) = (&self.step, &event) {
-                self.step = ExportStep::Fail { reason: reason.clone(), is_untouched: false };
-            }
-        });
         self.step = match (&self.step, event) {
             // An entry that was proposed may be committed at any time, so it is never taken back.
             (ExportStep::Finish { .. } | ExportStep::Fail { .. } | ExportStep::Abandon, _) => return,

@@ -4,7 +4,7 @@
 
 use crate::replication::CommandSplitter;
 use simurgh_protocol::command::{Categories, Command, CommandFlags, CommandTraits, Lookup, each_key, lookup};
-use simurgh_protocol::{Args, HashSlot, SlotSet, planted};
+use simurgh_protocol::{Args, HashSlot, SlotSet};
 
 /// Reads a stream that begins with a SELECT.
 #[derive(Debug)]
@@ -29,9 +29,7 @@ impl SlotFilter {
         let mut used = 0;
         while let Some(commands) = self.splitter.split(&self.input[used..]).map_err(|error| error.to_string())? {
             for (args, raw) in commands.iter() {
-                let is_select = args.is(0, "SELECT");
-                planted!(SelectDropped, let is_select = false);
-                if is_select {
+                if args.is(0, "SELECT") {
                     raw.clone_into(&mut self.select);
                 } else if concerns(&self.slots, &args)? {
                     out.append(&mut self.select);

@@ -9,7 +9,6 @@ use simurgh_protocol::Args;
 use simurgh_protocol::command::{CommandTraits, Lookup, check_arity, each_key, lookup};
 use simurgh_protocol::data_types::DataType;
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::planted;
 use simurgh_protocol::resp::encode_command;
 use std::collections::BTreeSet;
 
@@ -153,7 +152,6 @@ impl UndoPlan {
 
     /// The whole transaction. `restores` has the commands that create the tainted keys as they are at the end of the gap.
     pub fn finish(self, restores: &[u8], bytes_max: usize) -> Result<Vec<u8>, UndoObstacle> {
-        planted!(UndoRestoresNothing, let restores = &restores[..0]);
         let mut deletion = Vec::new();
         if !self.tainted.is_empty() {
             let words = Vec::from_iter([&b"UNLINK"[..]].into_iter().chain(self.tainted.iter().map(Vec::as_slice)));

@@ -9,7 +9,6 @@ pub mod consumer_group;
 pub mod cycle;
 pub mod journal;
 pub mod linear;
-pub mod model;
 pub mod picture;
 pub mod queue;
 pub mod random;

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use simurgh_storage::values::stream::Producers;
-use simurgh_storage::{Collection, EntryRef};
+use simurgh_storage::{Collection, EntryRef, Shard};
 use simurgh_system::{Node, NodeStatus};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Way;
+use super::summary::Summary;
 use crate::engine::disk::without_faults;
 use crate::swarm::marks::MARKS;
 
@@ -20,15 +20,22 @@ struct Place {
     part: Vec<u8>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct Held {
-    digest: u64,
+    value: Summary,
     key_expires_ms: Option<i64>,
     field_expires_ms: Option<i64>,
 }
 
+impl Held {
+    fn is_live(&self, now_ms: Option<i64>) -> bool {
+        let expiries = self.key_expires_ms.into_iter().chain(self.field_expires_ms);
+        now_ms.zip(expiries.min()).is_none_or(|(now_ms, expires_ms)| expires_ms > now_ms)
+    }
+}
+
 /// All data of a node at one moment.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Contents {
     places: BTreeMap<Place, Held>,
     /// The records of streams' producers. Each node removes expired ones by itself, so they are compared only at a time.
@@ -55,57 +62,65 @@ impl Contents {
         contents
             .catalog
             .extend(node.store().scripting().libraries().all().map(|it| it.source.escape_ascii().to_string()));
-        for shard in all.iter() {
-            for (number, database) in held.get(shard).used_databases() {
-                if database.has_engine() {
-                    let walked = without_faults(|| database.for_each_value(|entry| contents.add(number, entry)));
-                    walked.expect("a judge's read does not fail");
-                    continue;
-                }
-                // Only the occupied slots are visited, which is far quicker for a few keys.
-                let mut slot = 0;
-                while let Some(occupied) = database.next_occupied(slot) {
-                    database.entries_of_slot(occupied).for_each(|entry| contents.add(number, entry.expand().view()));
-                    slot = occupied + 1;
-                }
+        all.iter().for_each(|shard| contents.add_shard(held.get(shard)));
+        Some((status, contents))
+    }
+
+    /// Adds all keys of a shard.
+    pub fn add_shard(&mut self, shard: &Shard) {
+        for (number, database) in shard.used_databases() {
+            if database.has_engine() {
+                let walked = without_faults(|| database.for_each_value(|entry| self.add(number, entry)));
+                walked.expect("a judge's read does not fail");
+                continue;
+            }
+            // Only the occupied slots are visited, which is far quicker for a few keys.
+            let mut slot = 0;
+            while let Some(occupied) = database.next_occupied(slot) {
+                database.entries_of_slot(occupied).for_each(|entry| self.add(number, entry.expand().view()));
+                slot = occupied + 1;
             }
         }
-        Some((status, contents))
     }
 
     /// Adds a key.
     pub fn add(&mut self, database: usize, entry: EntryRef<'_>) {
         self.kinds
             .insert(entry.key().to_vec(), (entry.type_name(), entry.encoding_name(), entry.expires_at().is_some()));
-        let mut put = |part: &[u8], digest, field_expires_ms| {
+        let mut put = |part: &[u8], value, field_expires_ms| {
             let place = Place { database, key: entry.key().to_vec(), part: part.to_vec() };
-            self.places.insert(place, Held { digest, key_expires_ms: entry.expires_at(), field_expires_ms });
+            self.places.insert(place, Held { value, key_expires_ms: entry.expires_at(), field_expires_ms });
         };
-        let mut digest = chain(0, &[entry.type_name().as_bytes()]);
-        if let Ok(value) = entry.string() {
-            value.with_text(|text| digest = chain(digest, &[text]));
+        let mut value = Summary::of(&[entry.type_name().as_bytes()]);
+        if let Ok(string) = entry.string() {
+            string.with_text(|text| value.add(&[text]));
         }
         let Some(collection) = entry.collection().filter(|_| entry.string().is_err()) else {
-            return put(b"", digest, None);
+            return put(b"", value, None);
         };
         match &*collection {
             Collection::Hash(hash) => {
                 return hash.for_each(&mut |parts| {
-                    put(parts[0], chain(digest, &parts[..2]), parts.get(2).and_then(|time| number(time)));
+                    put(parts[0], Summary::of(&[b"field", parts[1]]), parts.get(2).and_then(|time| number(time)));
                 });
             }
-            Collection::Set(set) => set.for_each(&mut |parts| digest ^= chain(1, parts)),
+            Collection::Set(set) => {
+                let mut members = Vec::new();
+                set.for_each(&mut |parts| members.push(parts[0].to_vec()));
+                members.sort_unstable();
+                members.iter().for_each(|member| value.add(&[member]));
+            }
             // As in Redis, a score of -0 becomes 0 whenever its set is packed.
-            Collection::SortedSet(set) => set.for_each(&mut |parts| {
-                digest = chain(digest, &[parts[0], if parts[1] == b"-0" { b"0" } else { parts[1] }]);
-            }),
-            other => other.for_each(&mut |parts| digest = chain(digest, parts)),
+            Collection::SortedSet(set) => {
+                set.for_each(&mut |parts| value.add(&[parts[0], if parts[1] == b"-0" { b"0" } else { parts[1] }]));
+            }
+            other => other.for_each(&mut |parts| value.add(parts)),
         }
-        put(b"", digest, None);
+        put(b"", value, None);
         if let Collection::Stream(stream) = &*collection {
             let counters =
                 format!("{:?}", (stream.entries.last_id, stream.entries.max_deleted_id, stream.entries.added));
-            put(b"counters", chain(0, &[counters.as_bytes()]), None);
+            put(b"counters", Summary::of(&[counters.as_bytes()]), None);
             for (name, group) in stream.groups.iter() {
                 let pending = group
                     .pending()
@@ -120,12 +135,12 @@ impl Contents {
                     ("released entries", format!("{:?}", group.released().iter().collect::<Vec<_>>())),
                 ];
                 for (part, text) in parts {
-                    put(&[name, b": ", part.as_bytes()].concat(), chain(0, &[text.as_bytes()]), None);
+                    put(&[name, b": ", part.as_bytes()].concat(), Summary::of(&[text.as_bytes()]), None);
                 }
             }
             if let Some(producers) = stream.producers.as_ref().filter(|producers| !producers.is_unused()) {
                 let counters = format!("{:?}", (producers.limits(), producers.added));
-                put(b"producers", chain(0, &[counters.as_bytes()]), None);
+                put(b"producers", Summary::of(&[counters.as_bytes()]), None);
                 self.add_records(database, entry, producers);
             }
         }
@@ -141,8 +156,8 @@ impl Contents {
         for (name, producer) in producers.iter() {
             for (message, id) in producer.records() {
                 let place = Place { database, key: entry.key().to_vec(), part: [name, b": ", message].concat() };
-                let (digest, field_expires_ms) = (chain(0, &[&id.to_bytes()]), Some(producers.expiry_of(id)));
-                self.records.insert(place, Held { digest, key_expires_ms: entry.expires_at(), field_expires_ms });
+                let (value, field_expires_ms) = (Summary::of(&[&id.to_bytes()]), Some(producers.expiry_of(id)));
+                self.records.insert(place, Held { value, key_expires_ms: entry.expires_at(), field_expires_ms });
             }
         }
     }
@@ -158,6 +173,39 @@ impl Contents {
         self.kinds.retain(|key, _| keeps(key));
         self.places.retain(|place, _| keeps(&place.key));
         self.records.retain(|place, _| keeps(&place.key));
+    }
+
+    /// The keys that begin with `prefix`, without their kinds.
+    pub fn of_prefix(&self, prefix: &[u8]) -> Self {
+        let select = |all: &BTreeMap<Place, Held>| {
+            let of_database = |database| {
+                let later = all.range(Place { database, key: prefix.to_vec(), part: Vec::new() }..);
+                later.take_while(move |(place, _)| place.database == database && place.key.starts_with(prefix))
+            };
+            let databases = all.last_key_value().map_or(0, |(place, _)| place.database + 1);
+            (0..databases).flat_map(of_database).map(|(place, held)| (place.clone(), held.clone())).collect()
+        };
+        Self { places: select(&self.places), records: select(&self.records), ..Self::default() }
+    }
+
+    /// What a WATCH of all keys in `database` guards at `now_ms`. A stream's groups and the expiry of a field do not count.
+    pub fn watched(&self, database: usize, now_ms: i64) -> Self {
+        let is_guarded = |(place, held): &(&Place, &Held)| {
+            let is_value = place.part.is_empty() || self.kinds.get(&place.key).is_some_and(|kind| kind.0 == "hash");
+            place.database == database && is_value && held.field_expires_ms.is_none() && held.is_live(Some(now_ms))
+        };
+        let places = self.places.iter().filter(is_guarded).map(|(place, held)| (place.clone(), held.clone()));
+        Self { places: places.collect(), ..Self::default() }
+    }
+
+    /// Whether the definition of an index or a library has this text.
+    pub fn defines(&self, text: &str) -> bool {
+        self.catalog.iter().any(|definition| definition.contains(text))
+    }
+
+    /// Whether each key that `later` lacks had an expiry.
+    pub fn loses_only_expiring_keys_to(&self, later: &Self) -> bool {
+        self.places.iter().all(|(place, held)| held.key_expires_ms.is_some() || later.places.contains_key(place))
     }
 
     /// As [`Contents::difference`], and counts the kinds of value that have been copied in this way.
@@ -184,19 +232,23 @@ impl Contents {
 }
 
 fn first_difference(one: &BTreeMap<Place, Held>, other: &BTreeMap<Place, Held>, now_ms: Option<i64>) -> Option<String> {
-    let is_live = |held: &&Held| {
-        let expiries = held.key_expires_ms.into_iter().chain(held.field_expires_ms);
-        now_ms.zip(expiries.min()).is_none_or(|(now_ms, expires_ms)| expires_ms > now_ms)
-    };
+    let is_live = |held: &&Held| held.is_live(now_ms);
     one.keys().chain(other.keys()).find_map(|place| {
         let (here, there) = (one.get(place).filter(is_live), other.get(place).filter(is_live));
-        let (key, part, database) = (place.key.escape_ascii(), place.part.escape_ascii(), place.database);
-        (here != there).then(|| format!("`{key}` \"{part}\" of database {database} is {here:?} and {there:?}"))
+        (here != there).then(|| describe(place, here, there))
     })
 }
 
-fn chain(digest: u64, parts: &[&[u8]]) -> u64 {
-    parts.iter().fold(digest, |digest, part| xxh3_64_with_seed(part, digest))
+fn describe(place: &Place, one: Option<&Held>, other: Option<&Held>) -> String {
+    let show = |held: Option<&Held>, rival: Option<&Held>| {
+        let Some(held) = held else { return "absent".to_owned() };
+        let end = |name, ms: Option<i64>| ms.map(|ms| format!(", whose {name} expires at {ms}")).unwrap_or_default();
+        let value = held.value.beside(rival.map(|rival| &rival.value));
+        format!("[{value}]{}{}", end("key", held.key_expires_ms), end("field", held.field_expires_ms))
+    };
+    let part = if place.part.is_empty() { String::new() } else { format!(" ({})", place.part.escape_ascii()) };
+    let key = place.key.escape_ascii();
+    format!("`{key}`{part} of database {} is {} and {}", place.database, show(one, other), show(other, one))
 }
 
 fn number<T: std::str::FromStr>(text: &[u8]) -> Option<T> {
@@ -209,7 +261,7 @@ mod tests {
 
     fn with_key(key_expires_ms: Option<i64>) -> Contents {
         let place = Place { database: 0, key: b"k".to_vec(), part: Vec::new() };
-        let held = Held { digest: 1, key_expires_ms, field_expires_ms: None };
+        let held = Held { value: Summary::of(&[b"v"]), key_expires_ms, field_expires_ms: None };
         Contents { places: BTreeMap::from([(place, held)]), ..Contents::default() }
     }
 

@@ -11,7 +11,6 @@ use simurgh_system::Node;
 
 use super::{Contents, Way};
 use crate::disk::{DiskFaults, Platter};
-use crate::options::Course;
 use crate::random::SeededRandom;
 use crate::settings::{self, PersistenceSettings, persistence_settings};
 use crate::swarm::directives;
@@ -38,9 +37,8 @@ pub fn files_of(platter: &Platter) -> Files {
 /// Audits one node until the clients stop. A start is dear, so the pauses grow with the timeline and with the number of nodes.
 pub async fn watch(world: SimWorld, node: SimNode) {
     let mut random = SeededRandom::of(world.options.seed, &format!("audit of the files of {}", node.index));
-    // The operator starts servers from other disks on the node's machine. A replica's own changes are in no file.
-    while !world.is_stopping() && world.options.course != Course::Operator && !world.options.swarm.may_diverge() {
-        let ms_max = (1000 + time::monotonic_ns() / 1_000_000) * world.nodes.len() as u64;
+    while !world.is_stopping() {
+        let ms_max = (2000 + time::monotonic_ns() / 500_000) * world.nodes.len() as u64;
         time::sleep(Duration::from_millis(random.below(ms_max))).await;
         if !world.is_stopping() {
             judge_files(&world, &node).await;

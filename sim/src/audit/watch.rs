@@ -5,19 +5,26 @@ use std::time::Duration;
 use simurgh_kernel::{core, time};
 
 use super::limits::LimitAudit;
-use super::{replay, replicas};
+use super::{events, replay, replicas};
+use crate::options::Course;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimNode, SimWorld};
 
 /// A planted mistake must show to the judge that it tests, so it gets only the audits that its course relies on.
 pub fn start(world: &SimWorld) {
     let options = &world.options;
+    // Stories are compared with their copies at the end of each round.
+    if options.course == Course::Stories {
+        return;
+    }
     if options.nodes > 1 && !options.swarm.may_diverge() && (options.scenario.is_sound() || !options.has_groups()) {
         core::spawn(replicas::watch(world.clone()));
     }
     for node in world.nodes.iter() {
-        if options.scenario.is_sound() {
+        // The operator starts servers from other disks on the node's machine. A replica's own changes are in no file.
+        if options.scenario.is_sound() && options.course != Course::Operator && !options.swarm.may_diverge() {
             core::spawn(replay::watch(world.clone(), node.clone()));
+            core::spawn(events::watch(world.clone(), node.clone()));
         }
         core::spawn(watch_limits(world.clone(), node.clone()));
     }

@@ -114,9 +114,6 @@ impl SlotInvariants {
         if has_members && mark.is_none_or(|(needed, (_, committed))| committed < needed) {
             return Err(format!("the target owns the slots before it has committed {arrived:?}"));
         }
-        if self.cluster.nodes.world.options.has_series_mistake() {
-            return Ok(());
-        }
         let read = |id| {
             let node = &self.cluster.nodes.world.nodes[self.cluster.index_of(id)?];
             let server = node.server()?;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use simurgh_cluster::group::{ClusterMap, GroupId, cluster_id};
 use simurgh_kernel::{core, time};
-use simurgh_protocol::mistakes::SearchMistake;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::{HashSlot, SlotSet};
 
@@ -15,8 +14,9 @@ use crate::client::{SimClient, redirected_to, text, try_ask};
 use crate::director::{Steps, drills};
 use crate::disk::DiskFaults;
 use crate::features::Feature;
-use crate::group::{GroupSteps, lasting, procedures, resources};
-use crate::options::{LastingFault, Scenario};
+use crate::group::{GroupSteps, lasting, procedures, progress, resources};
+use crate::habits;
+use crate::options::LastingFault;
 use crate::random::SeededRandom;
 use crate::tally;
 use crate::verdict::{Verdict, require};
@@ -79,6 +79,7 @@ impl Steps for ClusterSteps {
 
     async fn end_faults(&mut self) {
         self.faults.heal();
+        progress::judge(&self.cluster.nodes).await;
     }
 
     async fn endure(&mut self, fault: LastingFault) {
@@ -107,11 +108,7 @@ impl ClusterSteps {
 
     /// A query asks such a slot in a way of its own, so timelines with search have more of these moves.
     fn by_keys_one_in(&self) -> u64 {
-        match self.world.options.scenario {
-            Scenario::Search(Some(SearchMistake::TargetBeforeSource)) => 1,
-            _ if self.world.options.has_search() => 4,
-            _ => 12,
-        }
+        if self.world.options.has_search() { 4 } else { habits::count("moves by keys", 4, 40) }
     }
 
     /// Returns `None` while one of the two groups has no primary, or if all groups have merged.
@@ -190,7 +187,7 @@ impl ClusterSteps {
         // A deaf primary with replicas steps down before it gives up on an entry.
         let is_alone = |map: &Arc<ClusterMap>| map.groups.get(&planned.groups.0).is_some_and(|it| it.nodes.len() == 1);
         let is_in_doubt = point == Some(AT_CHANGE_OF_OWNER) && self.cluster.state().map.as_ref().is_some_and(is_alone);
-        match self.random.below(14) {
+        match habits::choose("faults of a migration", 14, &mut self.random) {
             0 | 13 => return self.look_for_waiter(planned).await,
             1 => self.cancel(planned),
             2 | 3 => self.faults.crash(victim),

@@ -49,7 +49,7 @@ pub fn run(custom: &CustomArguments, arguments: &SimArguments, campaign: Campaig
 }
 
 fn do_task(custom: &CustomArguments, arguments: &SimArguments, campaign: CampaignPlan) -> anyhow::Result<u8> {
-    if !matches!(arguments.scenario, Scenario::Node | Scenario::Custom) {
+    if !matches!(arguments.scenario, Scenario::Mixed | Scenario::Custom) {
         bail!("--scenario does not go with --workload: choose the nodes with --topology");
     }
     if arguments.trace && !matches!(arguments.task, SimTask::Replay(_)) {

@@ -4,11 +4,11 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt;
 
-use simurgh_judges::picture::{Operation, Picture};
+use simurgh_judges::picture::Picture;
 
 use super::connection::ASK_FOR_REDIRECTS;
+use crate::explanation::{self, in_plain_words};
 use crate::runner::TimelineResult;
-use crate::timeline::CLIENTS;
 use crate::world::{Finding, SimWorld};
 
 /// Begins the label that counts the clients' calls with one outcome.
@@ -18,8 +18,6 @@ pub const FAULTS: &str = "faults: ";
 /// Begins the label that counts how often a `sim.sometimes` was true.
 pub const SOMETIMES: &str = "sometimes: ";
 const COUNTS_HEADING: &str = "\nCounts:\n";
-const CALLS_SHOWN: usize = 12;
-const FAULTS_SHOWN: usize = 20;
 
 thread_local! {
     static COUNTS: RefCell<Counts> = RefCell::default();
@@ -128,69 +126,13 @@ pub fn simplify(picture: &mut Picture) {
     }
 }
 
-fn in_plain_words(fault: &str) -> String {
-    const WORDS: [(&str, &str); 11] = [
-        ("Kill", "goes down"),
-        ("Power", "loses power"),
-        ("Wipe", "loses its disk"),
-        ("SIGSTOP", "freezes"),
-        ("Cut from", "is cut off from"),
-        ("CutIn from", "hears nothing from"),
-        ("CutOut from", "cannot reach"),
-        ("Flap from", "has a flapping link to"),
-        ("; deaf: true, mute: true", ""),
-        ("; deaf: true, mute: false", ", but can send"),
-        ("; deaf: false, mute: true", ", but can receive"),
-    ];
-    let short = fault.split(": DiskFaults").next().unwrap_or(fault).replace(&CLIENTS.to_string(), "the clients");
-    WORDS.iter().fold(short, |text, (ours, plain)| text.replace(ours, plain))
-}
-
 pub fn print(failure: Option<&Failure>, picture: &Picture) {
     match failure {
         Some(failure) => {
             println!("{failure}");
-            print_story(failure, picture);
+            explanation::print(&failure.text, picture);
         }
         None => println!("Passed."),
     }
     COUNTS.with_borrow(|counts| print!("{COUNTS_HEADING}{counts}"));
-}
-
-/// The faults, and the last calls on the keys or values that the failure names.
-fn print_story(failure: &Failure, picture: &Picture) {
-    let names = subjects(failure, picture);
-    let is_named = |call: &&Operation| names.is_empty() || names.iter().any(|name| mentions(call, name));
-    let calls = picture.operations.iter().rev().filter(is_named).take(CALLS_SHOWN);
-    let mut events: Vec<_> = calls.map(|call| (call.begin_ns, &call.client, describe(call))).collect();
-    let faults = picture.faults.iter().rev().filter(|fault| fault.what != "life").take(FAULTS_SHOWN);
-    events.extend(faults.map(|fault| (fault.at_ns, &fault.node, fault.what.clone())));
-    events.reverse();
-    events.sort_by_key(|(at_ns, ..)| *at_ns);
-    if !events.is_empty() {
-        let keys = if names.is_empty() { String::new() } else { format!(" on {}", names.join(", ")) };
-        println!("\nThe faults, and the last calls{keys}:");
-    }
-    for (at_ns, who, what) in events {
-        println!("{:>9} ms  {who:<10} {what}", at_ns / 1_000_000);
-    }
-}
-
-/// Values come before keys, because all calls of a queue have the same key, and few have the job that was lost.
-fn subjects<'a>(failure: &'a Failure, picture: &'a Picture) -> Vec<&'a str> {
-    let keys: Vec<&str> = picture.keys.iter().map(String::as_str).collect();
-    let mut values: Vec<&str> = failure.text.split('`').skip(1).step_by(2).collect();
-    values.retain(|name| !keys.contains(name) && picture.operations.iter().any(|call| mentions(call, name)));
-    if values.is_empty() { keys } else { values }
-}
-
-fn mentions(call: &Operation, name: &str) -> bool {
-    call.keys.iter().any(|key| key == name)
-        || call.request.split(' ').any(|word| word == name)
-        || call.reply.contains(&format!("\"{name}\""))
-}
-
-fn describe(call: &Operation) -> String {
-    let reply = if call.end_ns.is_some() { &call.reply } else { "no reply" };
-    format!("{:.160} -> {reply:.80} ({})", call.request, call.node)
 }

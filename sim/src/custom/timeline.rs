@@ -34,7 +34,7 @@ pub fn replay(
     title: String,
 ) -> anyhow::Result<u8> {
     let file = arguments.html.clone().map(|path| PictureFile { path, title: title.clone() });
-    recording::begin();
+    recording::begin(false);
     fail_on_panic(file.clone());
     if arguments.trace {
         Errors::default().catch(true);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use simurgh_kernel::time;
 use simurgh_protocol::marks::Mark;
-use simurgh_protocol::mistakes::NodeMistake;
+use simurgh_protocol::mistakes::Mistake;
 use simurgh_protocol::resp::decode::Value;
 
 use crate::audit::{self, Way};
@@ -54,7 +54,7 @@ pub async fn within(patience_ms: u64, is_done: impl Fn() -> bool) -> bool {
 /// Runs a drill, unless a planted mistake is meant for another judge.
 pub async fn demand<F: Future<Output = Verdict>>(world: &SimWorld, drill: impl Fn(SeededRandom) -> F) {
     let scenario = world.options.scenario;
-    let is_wanted = scenario.is_sound() || scenario == Scenario::Mutant(NodeMistake::ForgottenWaiter);
+    let is_wanted = scenario.is_sound() || scenario == Scenario::Mutant(Mistake::ForgottenWaiter);
     Mark::inject_by(|_| false);
     for attempt in (1..=ATTEMPTS).take_while(|_| is_wanted && world.findings().is_empty()) {
         // Each attempt draws the same, so that another case cannot pass for the one that has failed.

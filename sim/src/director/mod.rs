@@ -82,10 +82,10 @@ pub(crate) async fn direct(world: SimWorld, mut steps: impl Steps) {
 /// Notes the features that hold for the whole timeline, once it has ended.
 pub fn note_features(world: &SimWorld) {
     let options = &world.options;
-    let topology = match options.course {
-        Course::Cluster | Course::Mishaps => Feature::Cluster,
-        Course::Group => Feature::Group,
-        _ if options.nodes > 1 => Feature::Replicas,
+    let topology = match (options.groups, options.nodes) {
+        (2.., _) => Feature::Cluster,
+        _ if options.has_groups() => Feature::Group,
+        (_, 2..) => Feature::Replicas,
         _ => Feature::Node,
     };
     topology.note();

@@ -52,6 +52,8 @@ struct DiskState {
     /// How many syncs were lies, and whether the power went afterwards.
     lies: u64,
     is_betrayed: bool,
+    /// So many syncs and changes of names from now on, one fails.
+    calls_to_failure: u64,
     /// Syncs under way.
     syncing: u64,
     /// No operation completes.
@@ -92,6 +94,7 @@ impl Platter {
             failed_transfers: 0,
             lies: 0,
             is_betrayed: false,
+            calls_to_failure: 0,
             syncing: 0,
             hangs_since_ns: None,
             first_failures_ns: FirstFailures::default(),
@@ -208,6 +211,11 @@ impl Platter {
         self.state().faults = faults;
     }
 
+    /// Of the next syncs and changes of names, only the one with this number fails. 0 is none.
+    pub fn fail_call(&self, number: u64) {
+        self.state().calls_to_failure = number;
+    }
+
     /// How many syncs were made to fail.
     pub fn failed_syncs(&self) -> u64 {
         self.state().failed_syncs
@@ -270,8 +278,9 @@ impl DiskState {
     }
 
     fn sync(&mut self, inode: Inode) -> io::Result<()> {
+        let is_due = self.is_due_to_fail();
         let Some(file) = self.files.get_mut(&inode) else { return Err(ErrorKind::NotFound.into()) };
-        if self.random.chance(self.faults.sync_fails_one_in) {
+        if is_due || self.random.chance(self.faults.sync_fails_one_in) {
             file.fail_sync(&mut self.random);
             self.failed_syncs += 1;
             self.first_failures_ns.sync.get_or_insert_with(simurgh_kernel::time::monotonic_ns);
@@ -289,8 +298,18 @@ impl DiskState {
         Ok(())
     }
 
+    fn is_due_to_fail(&mut self) -> bool {
+        let is_due = self.calls_to_failure == 1;
+        self.calls_to_failure = self.calls_to_failure.saturating_sub(1);
+        is_due
+    }
+
     /// A disk whose writes fail may also fail to change or sync a directory.
     fn may_change_names(&mut self) -> io::Result<()> {
+        if self.is_due_to_fail() {
+            self.failed_transfers += 1;
+            return Err(io::Error::other(INJECTED));
+        }
         rarely!(DirectoryFailed if self.faults.write_fails_one_in > 0, {
             self.failed_transfers += 1;
             return Err(io::Error::other(INJECTED));

@@ -83,6 +83,7 @@ impl Platter {
 
 impl DiskState {
     pub(super) fn delay(&mut self, kind: CallKind) -> Delay {
+        crate::steering::steps::note();
         let sync_time = if kind == CallKind::Sync { self.sync_time } else { Duration::ZERO };
         let is_moved = kind == CallKind::Movable && simurgh_kernel::blocking::is_serving_thread();
         Delay { lasts: self.draw_time() + sync_time, blocks: self.is_blocking && !is_moved }

@@ -10,7 +10,6 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use simurgh_kernel::{core, time};
-use simurgh_protocol::mistakes::EngineMistake;
 use simurgh_storage::Shard;
 use simurgh_storage::cold::audit_space;
 use simurgh_store::persistence::old_data::OldData;
@@ -21,7 +20,6 @@ use crate::audit::{Contents, Way};
 use crate::features::Feature;
 use crate::options::Course;
 use crate::random::SeededRandom;
-use crate::scenario::Scenario;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
 
@@ -32,11 +30,8 @@ const FIRST_SYNC_PATIENCE_NS: u64 = 20_000_000_000;
 pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
     let mut random = SeededRandom::of(world.options.seed, "churn");
     let is_swarm = world.options.course == Course::Swarm;
-    // This mistake shows only if several reads of one key fail in a row. Between such bursts, checkpoints make keys cold.
-    let has_bursts = world.options.scenario == Scenario::Engine(Some(EngineMistake::ExecWithoutKeys));
-    let read_rates: &[u64] = if has_bursts { &[2, 3] } else { &[0, 0, 10, 100] };
     // A replica stops at a failed read, and exact workloads take no error for an answer.
-    let reads_one_in = if is_swarm && world.nodes.len() == 1 { *random.pick(read_rates) } else { 0 };
+    let reads_one_in = if is_swarm && world.nodes.len() == 1 { *random.pick(&[0, 0, 3, 10, 100]) } else { 0 };
     let added_one_in = if world.options.adds(Feature::FailingEngine) { 5 } else { 0 };
     let batches_one_in = if is_swarm { *random.pick(&[0, 0, 3, 10]) } else { added_one_in };
     let pause_ms_max = *random.pick(if is_swarm { &[4, 20, 100] } else { &[50, 200, 1000] });
@@ -49,7 +44,6 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
         {
             let is_calm =
                 if is_swarm { world.is_healed() } else { world.are_steps_over() || world.are_engines_spared() };
-            let is_calm = is_calm || (has_bursts && random.chance(2));
             has_served |= node.store().old_data().get() == OldData::Served;
             let is_calm = is_calm || (!has_served && time::monotonic_ns() > patience_end_ns);
             Feature::FailingEngine.note_if(!is_calm && batches_one_in > 0);
@@ -68,13 +62,15 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
         if random.chance(2) && !are_syncs_counted {
             node.store().want_checkpoint();
         }
-        if let Err(what) = drop_and_judge(&node, random.chance(2) && !world.options.has_series_mistake()) {
+        // The reference judges the data of stories.
+        if let Err(what) = drop_and_judge(&node, random.chance(if world.options.scene.is_some() { 16 } else { 2 })) {
             world.find(Finding::Broken, what);
         }
     }
 }
 
-fn drop_and_judge(node: &Node, judges: bool) -> Result<(), String> {
+/// Drops the unchanged keys from memory, unless a shard is busy.
+pub fn drop_and_judge(node: &Node, judges: bool) -> Result<(), String> {
     let all = node.store().shards().all();
     // The hold outlives the judge, because its end runs the requests that wait for it.
     let Some(mut held) = crate::busy::try_hold(node, all) else { return Ok(()) };

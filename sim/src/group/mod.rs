@@ -11,6 +11,7 @@
 //! | `clients`, `journal` | clients that stay with one node whatever its role, and the judge of what they are told |
 //! | `invariants`, `copies` | the judges of what nodes report after each step |
 //! | `lasting` | a fault that stays, and the judges of service meanwhile |
+//! | `progress` | the judge of how soon writes commit again |
 //! | `ending` | what must hold once all faults have ended |
 //! | `cost` | the trips and syncs of a write and of a read |
 //! | `resources` | memory at its limit; tasks, sockets and files at rest |
@@ -27,6 +28,7 @@ pub(crate) mod lasting;
 mod nodes;
 pub(crate) mod orders;
 pub(crate) mod procedures;
+pub(crate) mod progress;
 mod resolver;
 pub(crate) mod resources;
 mod secret;
@@ -34,7 +36,6 @@ mod steps;
 mod twin;
 
 use simurgh_kernel::{core, sim_hooks};
-use simurgh_protocol::mistakes::SearchMistake;
 
 use crate::director::{Steps, direct, drills};
 use crate::options::{LastingFault, Scenario};
@@ -43,7 +44,7 @@ pub(crate) use clients::DATABASE;
 pub(crate) use ending::compare_copies;
 pub(crate) use invariants::Invariants;
 pub(crate) use journal::Journal;
-pub(crate) use nodes::SimGroup;
+pub(crate) use nodes::{SimGroup, name_of};
 pub(crate) use steps::{GroupSteps, OUTAGE_MS_MAX};
 
 /// A command that no node knows. A primary is told to send it, so its members log an error.
@@ -82,6 +83,7 @@ impl Steps for GroupSteps {
 
     async fn end_faults(&mut self) {
         self.heal();
+        progress::judge(&self.group).await;
     }
 
     async fn endure(&mut self, fault: LastingFault) {
@@ -102,9 +104,7 @@ impl Steps for GroupSteps {
         ending::judge(group).await;
         procedures::follow(group).await;
         ending::judge(group).await;
-        // A deposed primary seldom gets to answer a query, but the missing round trip always shows.
-        let is_aimed = world.options.scenario == Scenario::Search(Some(SearchMistake::AnswerUnconfirmed));
-        if world.findings().is_empty() && (is_aimed || world.options.seed.is_multiple_of(COST_COUNTED_ONE_IN)) {
+        if world.findings().is_empty() && world.options.seed.is_multiple_of(COST_COUNTED_ONE_IN) {
             cost::judge(group).await;
         }
         if world.findings().is_empty() && world.options.lasting.is_some() {

@@ -9,7 +9,6 @@ use simurgh_kernel::sync::Notify;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
-use simurgh_protocol::mistakes::MigrationMistake;
 use simurgh_protocol::resp::decode::Value;
 
 use super::journal::Journal;
@@ -71,9 +70,6 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
     let persistence = PersistenceSettings { append_only: true, preamble: true, ..PersistenceSettings::draw(random) };
     let mut values = persistence_settings(random.between(1, 2), random.between(1, 3), persistence);
     let peers: Vec<String> = world.nodes.iter().map(|node| resolver::listed_address(world, node)).collect();
-    // This mistake shows only if a round of expiry falls between two records of a migration.
-    let needs_quick_expiry =
-        matches!(world.options.scenario, Scenario::Cluster(Some(MigrationMistake::ArrivingKeysExpire)));
     for (key, value) in [
         (ConfigKey::GroupPeers, peers.join(" ").as_str()),
         (ConfigKey::GroupDurability, if world.options.has_async_group() { "async" } else { "quorum" }),
@@ -87,9 +83,9 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
         (ConfigKey::ReplBacklogSize, random.pick::<&str>(&["16kb", "1mb"])),
         (ConfigKey::ReplicaPriority, random.pick::<&str>(&["100", "100", "1"])),
         (ConfigKey::ReplPingReplicaPeriod, random.pick::<&str>(&["1", "10"])),
-        (ConfigKey::ReplTimeout, "5"),
+        (ConfigKey::ReplTimeout, random.pick::<&str>(&["5", "5", "20"])),
         (ConfigKey::ShutdownTimeout, "1"),
-        (ConfigKey::Hz, if needs_quick_expiry { "100" } else { "2" }),
+        (ConfigKey::Hz, random.pick::<&str>(&["2", "2", "2", "2", "10", "100"])),
     ] {
         settings::set(&mut values, key, value);
     }

@@ -21,7 +21,7 @@ use crate::steering::moments::{self, Ambush, Fault};
 use crate::timeline::CLIENTS;
 use crate::trouble::{self, TroubleKind};
 use crate::world::{Finding, SimNode, SimWorld};
-use crate::{request, tally};
+use crate::{habits, request, tally};
 
 /// About the time of a failover, and more.
 pub const OUTAGE_MS_MAX: u64 = 2500;
@@ -100,7 +100,7 @@ impl GroupSteps {
     pub async fn step(&mut self) {
         let node = if self.random.chance(2) { self.primary() } else { self.any_node() };
         let is_only_copy = self.world.nodes.len() == self.world.options.groups;
-        match self.random.below(27) {
+        match habits::choose("steps of a group", 30, &mut self.random) {
             19 | 20 | 23 if is_only_copy => self.crash(node),
             // A node that is removed from one of several groups would join whichever is the smallest.
             21 if self.world.options.groups > 1 => self.stop(node),
@@ -127,6 +127,7 @@ impl GroupSteps {
             22 => self.spoil_stream(),
             23 => self.damage_files(node).await,
             24 => self.crash_at_start(node).await,
+            25..28 => self.partition(),
             _ => self.strike_at_change_of_members().await,
         }
     }
@@ -204,6 +205,11 @@ impl GroupSteps {
             self.cut(other, node, if is_deaf { ms } else { 0 });
             self.cut(node, other, if is_mute { ms } else { 0 });
         }
+    }
+
+    fn partition(&mut self) {
+        let ms = self.random.between(200, 2 * OUTAGE_MS_MAX);
+        self.world.partition(ms, &mut self.random);
     }
 
     /// The primary's last writes reach only some members, and then it dies, freezes or stays cut off.

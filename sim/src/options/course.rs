@@ -5,6 +5,7 @@ use simurgh_kernel::net::faults::Faults as NetworkFaults;
 use super::{Crash, LastingFault, Scenario, TimelineOptions};
 use crate::disk::DiskFaults;
 use crate::random::SeededRandom;
+use crate::story::scene::{Scene, Topology};
 use crate::swarm::plan::SwarmPlan;
 use crate::trouble::Trouble;
 
@@ -26,6 +27,8 @@ crate::named_enum! {
         Cluster = "cluster",
         /// The operator of such a cluster sends any command to any node.
         Mishaps = "mishaps",
+        /// [`crate::story`] tells short stories in one scene after the other.
+        Stories = "scenes",
         /// [`crate::swarm`] runs any command with any directive, on one to three nodes.
         Swarm = "swarm",
     }
@@ -64,6 +67,7 @@ impl TimelineOptions {
             Course::Replication => self.fit_replication(),
             Course::Group => self.fit_group(),
             Course::Cluster | Course::Mishaps => self.fit_cluster(),
+            Course::Stories => self.fit_stories(),
             Course::Swarm => self.fit_swarm(),
         }
         if let Some(fault) = self.lasting {
@@ -83,7 +87,7 @@ impl TimelineOptions {
 
     fn fit_replication(&mut self) {
         let mut random = SeededRandom::of(self.seed, "group");
-        (self.nodes, self.steps) = (2 + random.index(4), 8);
+        (self.nodes, self.steps) = (2 + random.index(4), 3 + random.index(10));
         self.network = NetworkFaults { reset_one_in: *random.pick(&[0, 40, 200]), ..NetworkFaults::default() };
         (self.faults, self.trouble, self.is_disk_quick) = (DiskFaults::default(), Trouble::default(), false);
         self.crashes.clear();
@@ -93,6 +97,7 @@ impl TimelineOptions {
     /// Whether the nodes elect their primaries.
     pub fn has_groups(&self) -> bool {
         matches!(self.course, Course::Group | Course::Cluster | Course::Mishaps)
+            || self.scene.is_some_and(|scene| scene.topology >= Topology::Group)
     }
 
     /// Whether the nodes have `group-durability async`. The clients that are judged then ask for a quorum themselves.
@@ -122,13 +127,43 @@ impl TimelineOptions {
     fn fit_cluster(&mut self) {
         self.fit_group();
         let mut random = SeededRandom::of(self.seed, "size of the cluster");
-        let (groups, size) = *random.pick(&[(2, 2), (2, 2), (2, 2), (3, 1), (3, 1), (4, 1), (2, 3), (3, 2)]);
+        let groups = *random.pick(&[2, 2, 2, 3, 3, 4]);
+        // Three nodes are the least that can vote, and more than six are dear.
+        let size = (*random.pick(&[1, 2, 2, 3])).clamp(3_usize.div_ceil(groups), 6 / groups);
         (self.groups, self.nodes) = (groups, groups * size);
         if self.course == Course::Mishaps {
             // A member that the leader does not hear may be dropped just when its primary loses its disk.
             self.network.silence_one_in = 0;
             self.steps = 5 + random.index(10);
         }
+    }
+
+    /// The scene's fault is the only one. Disks and links may be slow, so that its moment falls into more steps.
+    fn fit_stories(&mut self) {
+        let mut random = SeededRandom::of(self.seed, "stage");
+        let scene = Scene::of(self.seed);
+        (self.groups, self.nodes) = match scene.topology {
+            Topology::Node => (1, 1),
+            Topology::Replicas => (1, 2 + random.index(2)),
+            Topology::Group => (1, 3),
+            Topology::Cluster => (2, 4),
+        };
+        (self.scene, self.steps) = (Some(scene), Scene::ROUNDS);
+        self.crashes.clear();
+        self.faults = DiskFaults {
+            short_one_in: self.faults.short_one_in,
+            stall_one_in: *random.pick(&[0, 0, 6]),
+            stall_ms_max: 10,
+            ..DiskFaults::default()
+        };
+        self.network = NetworkFaults {
+            latency_ns: 100_000..*random.pick(&[200_000, 2_000_000]),
+            window_bytes: 2048..*random.pick(&[4097, 65_536]),
+            short_one_in: self.network.short_one_in.max(8) * u64::from(random.chance(4)),
+            ..NetworkFaults::default()
+        };
+        (self.trouble, self.busy.hold_us_max) = (Trouble::default(), *random.pick(&[0, 0, 0, 2000]));
+        self.busy.pause_us_max = 20_000;
     }
 
     /// A swarm is short, so its faults are short too. Its disks are slow at worst, so every promise holds without exception.

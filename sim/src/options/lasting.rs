@@ -59,7 +59,7 @@ impl LastingFault {
             Course::Group | Course::Cluster => true,
             // Nothing replaces a primary here, so only a replica is struck.
             Course::Replication => self <= Self::CutLinks && self != Self::CutBus,
-            Course::Faults | Course::Operator | Course::Mishaps | Course::Swarm => false,
+            Course::Faults | Course::Operator | Course::Mishaps | Course::Swarm | Course::Stories => false,
         }
     }
 

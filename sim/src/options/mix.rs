@@ -5,18 +5,19 @@ use simurgh_protocol::config::ConfigKey;
 use super::{Course, TimelineOptions};
 use crate::features::Feature;
 use crate::random::SeededRandom;
+use crate::story::scene::Event;
 use crate::swarm::directives;
 
 /// Each feature that can be added, and the courses that take it. Any other course has it anyway, or has the reason here.
 const ADDED: [(Feature, &[Course]); 13] = {
-    use Course::{Cluster, Faults, Group, Mishaps, Operator, Replication, Swarm};
+    use Course::{Cluster, Faults, Group, Mishaps, Operator, Replication, Stories, Swarm};
     [
         // The operator starts from other servers' folders, and switches the append-only file off.
-        (Feature::Engine, &[Faults, Swarm, Replication, Group, Cluster, Mishaps]),
+        (Feature::Engine, &[Faults, Stories, Swarm, Replication, Group, Cluster, Mishaps]),
         // On a single node, the exact workloads allow a refusal only for a failing disk.
         (Feature::FailingEngine, &[Swarm, Replication, Group, Cluster]),
         (Feature::MemoryLimit, &[Replication, Group, Cluster]),
-        (Feature::Directives, &[Faults, Operator, Replication, Group, Cluster]),
+        (Feature::Directives, &[Faults, Stories, Operator, Replication, Group, Cluster]),
         // A mishap loses a disk only while it knows that another node has the keys.
         (Feature::Ambushes, &[Faults, Swarm, Replication, Group, Cluster]),
         (Feature::Administration, &[Faults, Replication, Group, Cluster]),
@@ -41,6 +42,11 @@ impl TimelineOptions {
             if courses.contains(&self.course) && SeededRandom::of(self.seed, &format!("added {feature}")).chance(2) {
                 self.added.push(feature);
             }
+        }
+        if self.scene.is_some_and(|scene| scene.event == Event::Checkpoint) && !self.adds(Feature::Engine) {
+            self.added.push(Feature::Engine);
+        } else if self.scene.is_some_and(|scene| scene.event == Event::Shrinking) {
+            self.added.retain(|feature| *feature != Feature::Engine);
         }
     }
 

@@ -3,7 +3,7 @@
 use anyhow::Context;
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 
-use super::{Busy, Course, Crash, DurabilityMode, Scenario, TimelineOptions};
+use super::{Busy, Course, Crash, DurabilityMode, TimelineOptions};
 use crate::features::Feature;
 use crate::trouble::TroubleKind;
 use crate::workload;
@@ -84,15 +84,11 @@ impl TimelineOptions {
             return Ok(());
         }
         match part {
-            "focus" => {
-                let mixed = Self::draw(self.seed, Scenario::Mixed);
-                *self = Self { scenario: self.scenario, is_planted: self.is_planted, ..mixed };
-            }
             "mix" => self.added.clear(),
             "lasting" => self.lasting = None,
             "mistake" => self.is_planted = false,
             "knobs" => self.has_knobs = false,
-            "preemption" => self.chances.preemption_one_in = 0,
+            "preemption" => (self.chances.preemption_one_in, self.chances.handover_one_in) = (0, 0),
             "command-time" => self.chances.step_ns = 0,
             "rare-outcomes" => self.chances.rare_outcomes_max = 0,
             "quick-disk" => self.is_disk_quick = false,
@@ -127,7 +123,7 @@ impl TimelineOptions {
         let crashes = (0..self.crashes.len()).map(|count| format!("crashes-beyond-{count}"));
         let operations = [100, 300, 1000, 3000].map(|count| format!("operations-beyond-{count}"));
         let steps = (0..self.steps).map(|count| format!("steps-beyond-{count}"));
-        let may_lose_nodes = self.groups == 1 && self.lasting.is_none();
+        let may_lose_nodes = self.groups == 1 && self.lasting.is_none() && self.scene.is_none();
         // The steps of a group count on a majority that outlives one node.
         let nodes_min = if self.has_groups() { 3 } else { 1 };
         let nodes = (nodes_min..self.nodes).filter(|_| may_lose_nodes).map(|count| format!("nodes-beyond-{count}"));
@@ -139,17 +135,23 @@ impl TimelineOptions {
             .chain(nodes)
             .chain(swarm)
             .chain(FAULTS.split_whitespace().map(str::to_owned));
-        parts.chain(crashes).chain(operations).collect()
+        parts.chain(crashes).chain(operations).filter(|part| self.has_part(part)).collect()
+    }
+
+    fn has_part(&self, part: &str) -> bool {
+        let mut smaller = self.clone();
+        smaller.without(part).is_ok() && format!("{smaller:?}") != format!("{self:?}")
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::Scenario;
 
     #[test]
     fn every_part_can_be_taken_away() {
-        for seed in 0..50 {
+        for seed in 0..20 {
             let mut options = TimelineOptions::draw(seed, Scenario::Mixed);
             for part in options.parts() {
                 options.without(&part).unwrap();

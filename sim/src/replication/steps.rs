@@ -17,6 +17,7 @@ use crate::client::text;
 use crate::director::Steps;
 use crate::disk::DiskFaults;
 use crate::features::Feature;
+use crate::habits;
 use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
 use crate::recording;
@@ -101,7 +102,7 @@ impl ReplicationGroup {
 
     async fn step(&mut self) {
         let node = self.random.index(self.members.len());
-        match (self.random.below(14), self.members[node].parent) {
+        match (habits::choose("steps of replication", 15, &mut self.random), self.members[node].parent) {
             (0, _) => self.fail_disk(node).await,
             (1, _) => self.change_files(node).await,
             (2, _) => self.reconnect(node).await,
@@ -115,6 +116,7 @@ impl ReplicationGroup {
             (10, Some(_)) => self.outrun_backlog(node).await,
             (11 | 12, Some(_)) if self.world.options.adds(Feature::AimedFaults) => self.lose_takeover(node).await,
             (13, Some(_)) if self.world.options.adds(Feature::AimedFaults) => self.abort_failover(node).await,
+            (14, _) => self.world.partition(self.random.below(4000), &mut self.random),
             _ => self.restart(node).await,
         }
     }

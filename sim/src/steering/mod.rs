@@ -4,6 +4,7 @@
 
 #[cfg(madsim)]
 pub mod moments;
+pub mod steps;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -102,6 +102,7 @@ pub fn set_open(is_open: bool) {
 
 /// The caller's node has come to this moment.
 pub fn come(name: &'static str) {
+    super::steps::note();
     with(|moments| moments.visit(name));
 }
 

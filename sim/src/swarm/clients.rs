@@ -164,10 +164,6 @@ impl SwarmClient {
     }
 
     async fn send(&mut self, requests: &[Request]) -> io::Result<()> {
-        for request in requests {
-            let (trace, node) = (&self.fleet.world.trace, self.node);
-            trace.note_lazily(&self.name, || format!("sends to node {node}: {}", request::text(request)));
-        }
         self.connection.send_all(requests).await
     }
 

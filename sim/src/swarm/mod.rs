@@ -22,7 +22,7 @@ pub mod administration;
 mod clients;
 pub mod directives;
 #[cfg(madsim)]
-mod ending;
+pub(crate) mod ending;
 #[cfg(madsim)]
 pub(crate) mod fleet;
 pub mod habits;

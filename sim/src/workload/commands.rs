@@ -5,6 +5,7 @@ use std::time::Duration;
 use simurgh_grammar::SwarmGenerator;
 use simurgh_kernel::time;
 
+use crate::habits;
 use crate::random::SeededRandom;
 use crate::request::Request;
 use crate::swarm::marks;
@@ -24,8 +25,8 @@ pub async fn run(world: SimWorld) {
     while !world.is_stopping() && !world.is_healed() {
         let mut requests = grammar.requests(world.server_clock().ms);
         requests.retain(|request| !is_destructive(request));
-        client.try_pipeline(&requests, Duration::from_millis(500)).await;
-        time::sleep(Duration::from_millis(random.below(20))).await;
+        client.try_pipeline(&requests, Duration::from_millis(habits::count("patience with commands", 20, 2000))).await;
+        time::sleep(Duration::from_millis(random.below(habits::count("pause between commands", 10, 200)))).await;
         world.rest().await;
     }
 }

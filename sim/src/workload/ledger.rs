@@ -8,7 +8,6 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::worker::Worker;
 use crate::client::number;
-use crate::judge::model::WriteFate;
 use crate::world::{Finding, SimWorld};
 
 /// Few keys, so that most writes replace an earlier one.
@@ -16,6 +15,17 @@ const KEYS: usize = 3;
 
 /// The longest pipeline.
 const PIPELINE_MAX: u64 = 8;
+
+/// The known result of a write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum WriteFate {
+    /// No reply: done or not, but in order.
+    Unknown,
+    /// Answered, then.
+    Acknowledged(u64),
+    /// Answered with an error. The write may be present or absent, regardless of later ones.
+    Refused,
+}
 
 struct Sent {
     number: i64,

@@ -4,15 +4,10 @@
 //! | --- | --- | --- |
 //! | [`ledger`] | pipelined writes of a client to its own keys, numbered | after a crash a prefix is there, at least what was promised |
 //! | [`register`] | SET, GET, GETSET, SETNX and DEL of shared keys | one order explains all that was seen |
-//! | [`counter`] | INCR of one key | no number twice, none lost |
-//! | [`swap`] | the same by WATCH, GET and a SET in MULTI | no number twice, none lost |
-//! | [`bank`] | transfers in MULTI/EXEC | the sum never changes |
-//! | [`scripts`] | the same by scripts and functions, some of them long, and killed | the sum never changes, promised libraries are there |
+//! | [`scripts`] | transfers by scripts and functions, some of them long, and killed | the sum never changes, promised libraries are there |
 //! | [`expiry`] | keys with a time to live | none gone early, none there late, the moment never moves, what died stays dead |
 //! | [`queue`] | items pushed to lists, waited for and taken or moved | each taken once, in order, by the longest waiter; none lost |
-//! | [`kinds`] | changes of a client's own keys of every type, in and out of MULTI | a prefix of the changes is there |
 //! | [`append`] | transactions and scripts that append to lists and read them | one order of all of them explains every reply |
-//! | [`mirror`] | one change of several types at once, by all clients | every read finds them equal |
 //! | [`rewriter`] | snapshots and rewrites of the log | what the others find |
 //! | [`groups`] | entries of a stream, shared out among the consumers of a group | each delivered and acknowledged once, none lost, ids rise |
 //! | [`tracking`] | cached reads of keys that others write | every stale value is invalidated |
@@ -22,7 +17,8 @@
 //! | [`search`] | queries of hashes and JSON documents that transactions change | each answer equals a scan at one moment |
 //! | [`series`] | samples of time series with rules | each destination equals the aggregation of its source; no sample is lost |
 //! | [`stock`] | changes of keys of every type and form | each is found as it was, wherever it has been copied to |
-//! | `commands` | any data command | what the audits find |
+//! | `stories` | any data command, on fresh keys | replies and data equal those of the [reference](crate::reference) |
+//! | `commands` | any data command, on shared keys | what the audits find |
 //! | [`echo`] | pipelines of every size, on short-lived connections | as many replies as requests, in order, each to its own client |
 //! | [`doomed`] | connections whose task panics | they end, and nothing behind the panic happens |
 //! | [`slow`] | replies of megabytes to a slow reader | all of it, and the server holds no more than its limit |
@@ -32,17 +28,13 @@
 //! To add one: a file here, a row in [`ALL`], and its history in [`Histories`] if it is judged in the end.
 
 pub mod append;
-pub mod bank;
 mod commands;
-pub mod counter;
 pub mod detours;
 pub mod doomed;
 pub mod echo;
 pub mod expiry;
 pub mod groups;
-pub mod kinds;
 pub mod ledger;
-pub mod mirror;
 pub mod pubsub;
 pub mod queue;
 pub mod register;
@@ -53,7 +45,6 @@ pub mod series;
 mod session;
 pub mod slow;
 pub mod stock;
-pub mod swap;
 pub mod tracking;
 pub mod witness;
 mod worker;
@@ -64,6 +55,7 @@ use std::time::Duration;
 
 use simurgh_kernel::time;
 
+use crate::habits;
 use crate::options::{Course, TimelineOptions};
 use crate::random::SeededRandom;
 use crate::workload::pubsub::Topic::{Events, News};
@@ -74,10 +66,6 @@ use crate::world::SimWorld;
 pub struct Histories {
     /// Of [`register`].
     pub registers: register::RegisterHistory,
-    /// Of [`counter`].
-    pub increments: counter::CounterHistory,
-    /// Of [`swap`].
-    pub swaps: counter::CounterHistory,
     /// Of [`queue`].
     pub queues: queue::QueueRecorder,
     /// Of [`pubsub`].
@@ -106,9 +94,7 @@ pub type ClientFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// What the judge of a workload relies on. The workload runs in every timeline in which that holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Need {
-    /// No other client erases its keys, and no directive refuses its requests.
-    Keys,
-    /// That, and the promises of the nodes stay the same.
+    /// No other client erases its keys, no directive refuses its requests, and the promises of the nodes stay the same.
     Promises,
     /// A key with an expiry is not evicted.
     Expiries,
@@ -123,8 +109,7 @@ enum Need {
 impl Need {
     fn holds(self, options: &TimelineOptions) -> bool {
         match self {
-            Self::Keys => !matches!(options.course, Course::Swarm | Course::Mishaps),
-            Self::Promises => Self::Keys.holds(options) && options.course != Course::Operator,
+            Self::Promises => !matches!(options.course, Course::Swarm | Course::Mishaps | Course::Operator),
             Self::Expiries => !options.may_evict(),
             Self::OnePrimary => options.groups == 1,
             Self::NoSlots => !options.has_cluster_mode(),
@@ -165,18 +150,14 @@ workloads! {
     |world, book, index|
     "stock", "stock", [1], [] => stock::run(world, book.stock.clone());
     "commands", "commands", [1], [Promises] => commands::run(world);
+    "stories", "stories", [1], [Promises] => tell_stories(world);
     "register", "register", [0, 2, 4], [Promises, OnePrimary] => register::run(world, book.registers.clone(), index);
     "append", "append", [0, 0, 2, 4], [Promises] => append::run(world, book.appends.clone(), index);
     "ledger", "ledger", [0, 1, 2, 3], [Promises] => ledger::run(world, index);
-    "counter", "counter", [0, 1, 2, 3], [Promises] => counter::run(world, book.increments.clone(), index);
-    "swap", "swap", [0, 0, 2, 4], [Promises] => swap::run(world, book.swaps.clone(), index);
-    "bank", "bank", [0, 1, 2, 3], [Keys] => bank::run(world, index);
     "teller", "teller", [0, 0, 1, 2, 3], [Promises, NoSlots] => scripts::run(world, index);
     "expiry", "expiry", [0, 1, 3], [Promises, Expiries] => expiry::run(world, index);
     "producer", "queue", [0, 1, 2, 2], [Promises] => queue::produce(world, book.queues.clone(), index);
     "consumer", "queue", [0, 4, 2, 5], [Promises] => queue::consume(world, book.queues.clone(), index);
-    "kinds", "kinds", [0, 1, 3], [Promises] => kinds::run(world, index);
-    "mirror", "mirror", [0, 0, 2, 3], [Promises] => mirror::run(world, index);
     "rewriter", "rewriter", [0, 1, 1, 2], [Promises] => rewriter::run(world, index);
     "publisher", "news", [0, 0, 0, 1, 2], [Promises] => pubsub::publish(world, book.voices.clone(), News, index);
     "subscriber", "news", [0, 0, 0, 3, 1], [Promises] => pubsub::listen(world, book.voices.clone(), News, index);
@@ -200,8 +181,16 @@ workloads! {
     "inspector", "series", [0, 0, 0, 1], [Promises] => series::inspect(world, book.series.clone(), index);
 }
 
+#[cfg(madsim)]
+use crate::story::aside::run as tell_stories;
+
+#[cfg(not(madsim))]
+async fn tell_stories(_: SimWorld) {
+    unreachable!("only the simulator's build runs a timeline");
+}
+
 /// The first rows are never thinned out.
-const BASIC: usize = 4;
+const BASIC: usize = 5;
 
 /// How many clients of each workload a timeline has. A request to several nodes costs more, so those get fewer workloads.
 pub fn draw(options: &TimelineOptions) -> BTreeMap<&'static str, u64> {
@@ -217,7 +206,8 @@ pub fn draw(options: &TimelineOptions) -> BTreeMap<&'static str, u64> {
 /// Removes the workloads whose needs the timeline does not meet.
 pub fn fit(options: &mut TimelineOptions) {
     for workload in ALL {
-        if !workload.needs.iter().all(|need| need.holds(options)) {
+        // The clients of a story are its only ones, so that no other traffic covers a mistake.
+        if options.course == Course::Stories || !workload.needs.iter().all(|need| need.holds(options)) {
             options.clients.remove(workload.name);
         } else if ["shelver", "meter"].contains(&workload.name) && options.has_workload(workload.name) {
             // In cluster mode each of the slots that move has a client of its own.
@@ -228,7 +218,11 @@ pub fn fit(options: &mut TimelineOptions) {
 
 /// Lets some virtual time pass, so that clients meet in ever other ways.
 pub async fn think(random: &mut SeededRandom) {
-    let us_max = *random.pick(&[0, 2000, 20_000]);
+    let us_max = *random.pick(&[
+        0,
+        habits::count("short thoughts", 200, 10_000),
+        habits::count("long thoughts", 10_000, 80_000),
+    ]);
     if us_max > 0 {
         time::sleep(Duration::from_micros(random.below(us_max))).await;
     }

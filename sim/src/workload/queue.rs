@@ -14,8 +14,8 @@ use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::judge::queue::{FinalQueues, PopOutcome, QueueHistory, QueuePop, QueuePush};
 use crate::random::SeededRandom;
-use crate::tally;
 use crate::world::{Finding, SimWorld};
+use crate::{habits, tally};
 
 /// Clients wait for the first queue alone, so arrival order can be checked there. The queues are in different shards if
 /// possible.
@@ -70,8 +70,8 @@ pub async fn produce(world: SimWorld, book: QueueRecorder, index: u64) {
 
 async fn push(worker: &mut Worker, book: &QueueRecorder, next_item: &mut u64) -> io::Result<()> {
     let Worker { world, name, client, random } = worker;
-    let queue = random.index(QUEUES.len());
-    let (count, is_booked) = (random.between(1, 3), !random.chance(3));
+    let queue = habits::choose("queues of producers", QUEUES.len() as u64, random) as usize;
+    let (count, is_booked) = (random.between(1, habits::count("items in a push", 1, 20)), !random.chance(3));
     let first = if queue == RANKED {
         1_000_000_000 + book.last_ranked.fetch_add(count, Ordering::Relaxed)
     } else {
@@ -143,8 +143,8 @@ pub async fn consume(world: SimWorld, book: QueueRecorder, index: u64) {
 impl QueueConsumer {
     async fn take(&mut self, favours_first: bool) -> io::Result<()> {
         let only_first = if favours_first { !self.worker.random.chance(4) } else { self.worker.random.chance(4) };
-        let timeout_ms = *self.worker.random.pick(&[20, 1000, 2500]);
-        let (queues, is_move) = match (only_first, self.worker.random.index(4)) {
+        let timeout_ms = *self.worker.random.pick(&[habits::count("short waits", 2, 200), 1000, 2500]);
+        let (queues, is_move) = match (only_first, habits::choose("wishes of consumers", 4, &mut self.worker.random)) {
             (true, _) => (vec![0], false),
             (false, 0) => (vec![1, 2], false),
             (false, 1) => (vec![2, 1], false),

@@ -9,11 +9,9 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::worker::Worker;
 use crate::client::{SimClient, is_redirect, number};
+use crate::habits;
 use crate::judge::linear::{RegisterAccess, RegisterOperation};
 use crate::world::{Finding, SimWorld};
-
-/// After this many operations a key is left alone.
-const OPERATIONS_PER_KEY: usize = 80;
 
 /// The operations of all clients, by key.
 #[derive(Debug, Clone, Default)]
@@ -28,7 +26,7 @@ impl RegisterHistory {
     /// Notes that an operation begins, on the key whose turn it is.
     fn begin(&self, kind: RegisterAccess) -> HistoryIndex {
         let mut keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if keys.last().is_none_or(|operations| operations.len() >= OPERATIONS_PER_KEY) {
+        if keys.last().is_none_or(|operations| operations.len() as u64 >= habits::count("uses of a register", 3, 80)) {
             keys.push(Vec::new());
         }
         let key = keys.len() - 1;
@@ -60,7 +58,7 @@ pub async fn run(world: SimWorld, history: RegisterHistory, index: u64) {
     let mut worker = Worker::new(&world, format!("register-{index}"), world.client());
     let mut next_value = i64::try_from(index).unwrap_or(0) * 1_000_000 + 1;
     while worker.begin_turn().await {
-        let kind = match worker.random.below(25) {
+        let kind = match habits::choose("commands of a register", 25, &mut worker.random) {
             0..10 => RegisterAccess::Write(next_value),
             10..20 => RegisterAccess::Read(None),
             20..22 => RegisterAccess::Swap(next_value, None),

@@ -10,11 +10,13 @@ use simurgh_kernel::sim_hooks::SLICE;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::bank::ACCOUNTS;
-use super::session::is_refusal;
 use super::worker::Worker;
-use crate::tally;
+use crate::client::{SimClient, is_refusal, number};
 use crate::world::{Finding, SimWorld};
+use crate::{habits, tally};
+
+/// They start empty and may be overdrawn.
+const ACCOUNTS: [&str; 4] = ["{a}account:a", "{a}account:b", "{a}account:c", "{a}account:d"];
 
 /// Both a script and the body of a function, whose arguments are bound to the same names.
 const TRANSFER: &str = "for _ = 1, tonumber(ARGV[4]) do end \
@@ -58,13 +60,24 @@ pub async fn run(world: SimWorld, index: u64) {
     }
 }
 
+/// Reads all accounts and judges their sum.
+pub async fn audit(world: &SimWorld, name: &str, client: &mut SimClient) -> io::Result<()> {
+    let reply = client.ask(&format!("MGET {}", ACCOUNTS.join(" "))).await?;
+    world.trace.note(name, format_args!("{reply:?}"));
+    let sum = |balances: &[Value]| balances.iter().filter_map(number).sum::<i64>();
+    if !matches!(&reply, Value::Array(balances) if sum(balances) == 0) {
+        world.find(Finding::Broken, format!("{name} finds `{}` and the other accounts at {reply:?}", ACCOUNTS[0]));
+    }
+    Ok(())
+}
+
 impl Teller {
     async fn turn(&mut self) -> io::Result<()> {
         if !self.worker.client.is_connected() {
             return self.worker.client.connect().await;
         }
-        match self.worker.random.below(16) {
-            0..3 => super::bank::audit(&self.worker.world, &self.worker.name, &mut self.worker.client).await,
+        match habits::choose("calls of a teller", 16, &mut self.worker.random) {
+            0..3 => audit(&self.worker.world, &self.worker.name, &mut self.worker.client).await,
             3 => self.kill().await,
             4 => self.load().await,
             5..9 => self.call_function().await,

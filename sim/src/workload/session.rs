@@ -6,42 +6,16 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{REFUSED_EXEC, SimClient, text};
+use crate::client::SimClient;
+use crate::habits;
 use crate::random::SeededRandom;
 use crate::request::{self, Request};
 use crate::world::{Finding, SimWorld};
 
 /// Outside a group, a reply that takes this long is a finding.
 const PATIENCE: Duration = Duration::from_secs(100);
-/// The node of a group may be frozen or cut off, so its clients give up.
-const GROUP_PATIENCE: Duration = Duration::from_millis(2500);
 /// The longest pause of a group's clients while the other workloads rest. Elections and migrations happen then.
 const RESTING_MS_MAX: u64 = 200;
-
-/// How the errors begin with which a node may refuse any request.
-const REFUSALS: [&str; 13] = [
-    "ASK",
-    "BUSY",
-    "CLUSTERDOWN",
-    "LOADING",
-    "MASTERDOWN",
-    "MISCONF",
-    "MOVED",
-    "NOREPLICAS",
-    "OOM",
-    "READONLY",
-    "REDIRECT",
-    "TRYAGAIN",
-    "Timeout limit",
-];
-
-/// Whether the reply says that the request has not run, for a reason that faults explain.
-pub fn is_refusal(reply: &Value) -> bool {
-    let Value::Error(_) = reply else { return false };
-    let error = text(reply);
-    let cause = error.strip_prefix(REFUSED_EXEC).unwrap_or(&error);
-    cause.starts_with("EXECABORT") || REFUSALS.iter().any(|code| cause.starts_with(code))
-}
 
 /// One client, with the recorder of its workload.
 pub struct Session<Recorder> {
@@ -81,14 +55,15 @@ impl<Recorder: Clone> Session<Recorder> {
     }
 
     fn patience(&self) -> Duration {
-        if self.world.options.has_groups() { GROUP_PATIENCE } else { PATIENCE }
+        // The node of a group may be frozen or cut off, so its clients give up.
+        let group_patience = Duration::from_millis(habits::count("patience with a group", 1500, 6000));
+        if self.world.options.has_groups() { group_patience } else { PATIENCE }
     }
 
     /// Sends a pipeline on the open connection, and returns its replies.
     pub async fn exchange(&mut self, requests: &[Request]) -> Option<Vec<Value>> {
         self.client.is_connected().then_some(())?;
         let (trace, began_ns) = (self.world.trace.clone(), time::monotonic_ns());
-        trace.note_lazily(&self.name, || requests.iter().map(|it| request::text(it)).collect::<Vec<_>>().join("; "));
         let replies = self.client.try_pipeline(requests, self.patience()).await;
         trace.note(&self.name, format_args!("{replies:?}"));
         let is_excused = self.world.options.has_groups() || self.client.was_silenced;

@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use simurgh_kernel::net::wires;
+use simurgh_kernel::time;
 
 use super::SimWorld;
 use crate::disk::DiskFaults;
 use crate::options::LastingFault;
+use crate::random::SeededRandom;
+use crate::tally;
 
 const SLOW_SYNC: Duration = Duration::from_millis(600);
 /// The group port is so much above the client port.
@@ -31,6 +34,28 @@ impl SimWorld {
             LastingFault::CutLinks => self.cut_ways(Some(port), end_ns, touches),
             _ => unreachable!("{fault} is no fault of a machine"),
         }
+    }
+
+    /// Parts the nodes into any two sides for a while, in one direction or both. Clients still reach all of them.
+    pub fn partition(&self, ms: u64, random: &mut SeededRandom) {
+        let side = random.between(1, (1 << self.nodes.len()) - 2);
+        let is_inside = |node: usize| side >> node & 1 == 1;
+        let is_one_way = random.chance(4);
+        let is_cut = |from, to| is_inside(from) != is_inside(to) && (is_inside(from) || !is_one_way);
+        self.cut_ways(None, time::monotonic_ns() + ms * 1_000_000, is_cut);
+        tally::fired(if is_one_way { "N6" } else { "N5" });
+        for node in self.nodes.iter().filter(|node| is_inside(node.index)) {
+            self.note_event(
+                node,
+                &format!("is on the other side for {ms} ms; deaf: {}, mute: true", !is_one_way),
+                None,
+            );
+        }
+    }
+
+    /// Parts one node from all others until `end_ns`.
+    pub fn cut_off(&self, node: usize, end_ns: u64) {
+        self.cut_ways(None, end_ns, |from, to| from == node || to == node);
     }
 
     /// Resets the replication links between this node and the others.

@@ -18,7 +18,7 @@ use crate::disk::Platter;
 use crate::engine::disk::EngineFaults;
 use crate::options::Crash;
 use crate::random::SeededRandom;
-use crate::{busy, director, engine, recording, tally};
+use crate::{busy, director, engine, recording, reference, tally};
 
 /// How long a start or an orderly stop may take.
 pub const PATIENCE: Duration = Duration::from_secs(15);
@@ -77,6 +77,7 @@ impl SimWorld {
         if node.index < self.nodes.len() {
             self.trace.note(&name_of(node.address), "starts");
             recording::life(name_of(node.address), true);
+            reference::end_tenure(node.index);
         }
         node.state().serving = None;
         node.machine.spawn(self.clone().live(node.clone(), disk, settings))

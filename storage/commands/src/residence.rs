@@ -9,7 +9,7 @@ use simurgh_keyspace::database::Database;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::command::{BeginSearch, Command, CommandFlags, DataCommand, Effort, Origin, ValueNeed, each_key};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError, planted};
+use simurgh_protocol::{Args, CommandError};
 use simurgh_values::access::AccessPolicy;
 use simurgh_values::collection::Collection;
 use simurgh_values::primitives::key_hash::Key;
@@ -92,7 +92,6 @@ impl Context<'_> {
                 is_ready(shard.database(database), &key, need, &PageRequest { command, args: *args, word, terms });
             (count, only) = (count + 1, word);
         });
-        planted!(UndeclaredKeySkipped if self.origin == Origin::Script, are_resident = true);
         if !are_resident {
             self.load_all(command, args)?;
         }

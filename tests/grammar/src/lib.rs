@@ -1,4 +1,4 @@
-//! Generates requests from a seed: [`stream`] for the differential run, and [`SwarmGenerator`] for the simulator.
+//! Generates requests from a seed: [`stream`] for the differential run, and [`SwarmGenerator`] and [`StoryGenerator`] for the simulator.
 //!
 //! A few keys make commands interact, and boundary numbers and hostile text provoke errors. A reply that depends on
 //! time needs a [`Compare`] rule. Times lie far in the past or the future, so that no key expires while a stream runs.
@@ -37,7 +37,7 @@ mod vectors;
 mod vocabulary;
 
 pub use sketches::ITEMS as SKETCH_ITEMS;
-pub use swarm::{SwarmGenerator, search_history};
+pub use swarm::{StoryGenerator, StorySubject, SwarmGenerator, search_history};
 
 use crate::damage::is_delicate;
 use crate::random::TestRandom;

@@ -41,7 +41,7 @@ impl SketchKind {
 #[derive(Clone, Debug)]
 pub(crate) struct SwarmScope {
     /// What every key begins with. A digit from 1 follows.
-    pub prefix: &'static str,
+    pub prefix: String,
     pub keys: Vec<Vec<u8>>,
     /// The kind of each key.
     pub kinds: Vec<KeyKind>,

@@ -10,7 +10,7 @@ use simurgh_node::client::session::ImportSession;
 use simurgh_node::execution::admit::routing::check_encryption;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError, planted, rarely};
+use simurgh_protocol::{Args, CommandError, rarely};
 use simurgh_storage::Shards;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::shard::contents::keys_in;
@@ -62,7 +62,6 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     }
     rarely!(ImportPutOff, return Err(NOT_READY));
     let keys = keys_in(client.node.store().layout(), shards, &migration.slots);
-    planted!(LeftoversKept, let keys = 0);
     if keys > 0 {
         return Err(HAS_KEYS);
     }
@@ -98,7 +97,6 @@ fn mark(client: &mut Client, is_last: bool, shards: &mut dyn Shards) -> Result<(
             position: head.file_position,
         });
     }
-    planted!(MarkBeforeCommit, return Ok(()));
     client.reply.holds.add(&client.session, start, head.file_position, Promise::Quorum);
     Ok(())
 }

@@ -8,7 +8,7 @@ use simurgh_cluster::group::{GroupRecord, GroupView, MapChange, NodeId, Order};
 use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_node::client::Client;
 use simurgh_protocol::command::Origin;
-use simurgh_protocol::{Args, CommandError, planted};
+use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::shard::contents::keys_in;
 
@@ -153,7 +153,6 @@ fn assign(
         client.node.slots().expect(&slot.into());
     }
     let assignment = MapChange::AssignSlot { slot, to, empty_in_epoch };
-    planted!(UnmovedKeysPurged, return change_map(client, vec![assignment]));
     let changes = match (has_other_owner, is_target) {
         // Tools tell every primary of a new owner. In Redis, too, only the owner and the target decide.
         (true, false) => Vec::new(),

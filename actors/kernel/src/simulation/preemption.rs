@@ -1,5 +1,6 @@
 //! Stops a simulated core in the middle of a task's poll, so that other threads run meanwhile. That happens where a shard is taken
-//! or released, and for the time that commands take.
+//! or released, for the time that commands take, and where a core hands something over: at the release of a lock, which guards each
+//! mailbox, inbox and buffer.
 //!
 //! Such a poll runs on a stack of its own. A script's fiber is never stopped here, because all simulated threads share the
 //! interpreters' thread-locals. It has turns of its own, and its time passes when its shards are released.
@@ -7,6 +8,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;
+use std::panic::Location;
 use std::ptr;
 use std::time::Duration;
 
@@ -29,6 +31,8 @@ const WORK_MAX: Duration = Duration::from_millis(10);
 pub struct Preemption {
     /// A core is stopped at one in so many takes and releases of shards.
     pub at_shards_one_in: u64,
+    /// A core is stopped at one in so many releases of its last lock.
+    pub at_locks_one_in: u64,
     /// The time of one step of a command's effort.
     pub step_ns: u64,
 }
@@ -36,6 +40,8 @@ pub struct Preemption {
 thread_local! {
     static IN_FORCE: Cell<Preemption> = Cell::default();
     static STACKS: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) };
+    /// The locks that the running thread has. No thread is stopped with one, because all share one real thread.
+    static LOCKS: Cell<u32> = const { Cell::new(0) };
     /// Stops the running poll. Null where nothing may be stopped.
     static YIELDER: Cell<*const Yielder<(), Duration>> = const { Cell::new(ptr::null()) };
 }
@@ -120,10 +126,43 @@ pub fn may_be_preempted() {
         return;
     }
     let_work_pass();
-    let one_in = IN_FORCE.get().at_shards_one_in;
+    stop_by_chance(IN_FORCE.get().at_shards_one_in);
+}
+
+fn stop_by_chance(one_in: u64) {
     if one_in > 0 && random::entropy_u64().is_multiple_of(one_in) {
         sometimes!(Preempted);
         stop_for(if random::entropy_u64().is_multiple_of(2) { TIME_STEP } else { Duration::ZERO });
+    }
+}
+
+/// The time for which a thread has a lock. Other threads may run at its end.
+#[derive(Debug)]
+pub(crate) struct CriticalSection(&'static Location<'static>);
+
+impl CriticalSection {
+    #[track_caller]
+    pub fn enter() -> Self {
+        LOCKS.set(LOCKS.get() + 1);
+        Self(Location::caller())
+    }
+
+    /// The simulated clocks, disks and wires have locks too, but stand for calls that no thread can interrupt.
+    fn is_of_server(&self) -> bool {
+        match self.0.file().strip_prefix("actors/kernel/src/") {
+            Some(file) => ["actor/mailbox.rs", "append_lock.rs", "channel.rs"].contains(&file),
+            None => self.0.file().starts_with("actors/"),
+        }
+    }
+}
+
+impl Drop for CriticalSection {
+    fn drop(&mut self) {
+        LOCKS.set(LOCKS.get() - 1);
+        let one_in = IN_FORCE.get().at_locks_one_in;
+        if one_in > 0 && LOCKS.get() == 0 && can_stop() && self.is_of_server() && Thread::current().is_core() {
+            stop_by_chance(one_in);
+        }
     }
 }
 
@@ -156,7 +195,7 @@ mod tests {
     #[test]
     fn a_command_delays_its_own_core_and_no_other() {
         simulation::run(1, Faults::default(), || async {
-            Preemption { at_shards_one_in: 0, step_ns: 1_000_000 }.put_in_force();
+            Preemption { step_ns: 1_000_000, ..Preemption::default() }.put_in_force();
             let (sender, mut events) = tokio::sync::mpsc::unbounded_channel();
             let note = move |event: &'static str| sender.send((event, time::monotonic_ns() / 1_000_000)).unwrap();
             let (note_command, note_neighbour) = (note.clone(), note.clone());

@@ -18,7 +18,6 @@ use std::sync::atomic::Ordering;
 /// What records must share with those before them in order to need no further line.
 #[inline]
 fn tag_of(database: usize, second: u64) -> u64 {
-    planted!(UnselectedWindow, let database = 0);
     (database as u64) << u32::BITS | u64::from(second as u32)
 }
 
@@ -62,7 +61,7 @@ impl Log {
     /// Adds records to the stream and the file without a lock, if that is possible. Returns the position after them.
     #[inline]
     fn try_append(&self, core: usize, effects: &Effects, now_ms: i64) -> Option<u64> {
-        planted!(SplitTransaction | SwappedRecords, return None);
+        planted!(SplitTransaction, return None);
         let (database, records) = effects.only_run()?;
         let status = self.status();
         let delays_replicas = status.refuses || (status.mode == FsyncMode::Deferred && self.has_backlog());

@@ -116,11 +116,6 @@ impl AofBuffer {
                 }
             });
             self.bytes.extend_from_slice(records);
-            planted!(SwappedRecords, {
-                if self.bytes.starts_with(b"*") && !self.bytes.starts_with(b"*2\r\n$6\r\nSELECT") {
-                    self.bytes.rotate_right(records.len());
-                }
-            });
         }
         self.note_added((self.bytes.len() - before) as u64, mark, is_own);
     }
@@ -197,7 +192,6 @@ impl AofBuffer {
         self.cut = Some(LogCut { at: self.bytes.len(), starts, answer, plan });
         // The new file needs a timestamp of its own. If it cannot begin, the old one still needs its timestamps ended.
         self.second = self.second.min(TIME_UNKNOWN + 1);
-        planted!(ForgottenSelect, return switched);
         // A reader of the new file begins without a selected database.
         self.database = None;
         switched

@@ -156,10 +156,13 @@ impl Log {
         self.published.follow(&owner.positions, actions);
         let is_judged = actions.contains(Actions::REPORT_COUNT);
         if let Some(facts) = judged.filter(|_| is_judged).map(|judged| judged.facts(&owner.positions)) {
-            self.perform_seldom(owner, actions);
-            for fact in facts {
-                self.observer.report(fact);
-            }
+            // The judges must get the facts in the order of the lock.
+            sim_hooks::without_stops(|| {
+                self.perform_seldom(owner, actions);
+                for fact in facts {
+                    self.observer.report(fact);
+                }
+            });
         } else if actions.intersects(!Self::OFTEN) {
             self.perform_seldom(owner, actions);
         } else {

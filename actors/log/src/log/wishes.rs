@@ -6,7 +6,6 @@
 use super::Log;
 use crate::positions::event::Event;
 use crate::positions::promise::FsyncMode;
-use simurgh_protocol::planted;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, SeqCst};
 use std::task::Waker;
@@ -100,7 +99,6 @@ impl Log {
     /// Returns the round whose answers prove that no later epoch had begun by now.
     pub fn ask_round(&self) -> u64 {
         let round = self.published.sent_round() + 1;
-        planted!(RoundReused, let round = round - 1);
         if self.wishes.asked_round.fetch_max(round, SeqCst) < round {
             self.step(self.owner.lock(), Event::RoundAsked(round), None);
         }

@@ -24,7 +24,6 @@ mod tests;
 use event::{Actions, Event, LogEvent, WriterEvent};
 use promise::FsyncMode;
 use simurgh_cluster::group::{EpochStart, LogEnd, Quorum};
-use simurgh_protocol::planted;
 use stage::{AofEvent, AofStage};
 use status::{CopyState, LogStatus};
 
@@ -236,7 +235,6 @@ impl Positions {
     #[inline(never)]
     fn count_own_sync(&mut self) -> Actions {
         let position = self.reached.synced;
-        planted!(PrimaryCountsBuffer, let position = u64::MAX - 1);
         if !self.status.stage.is_as_promised() {
             return Actions::empty();
         }

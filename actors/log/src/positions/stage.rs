@@ -9,8 +9,6 @@
 //! `Disabled` leads to `Off`, and a cancelled first rewrite back to `Scheduled`. One rewrite runs at a time and only its cut leads to
 //! `Opening`, so the late events of a rewrite from before `appendonly no` find `Off` or `Scheduled` and change nothing.
 
-use simurgh_protocol::planted;
-
 /// The state of the append-only file. A restart finds the current data in `On` only.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AofStage {
@@ -57,7 +55,6 @@ pub enum AofEvent {
 impl AofStage {
     /// The state after `event`.
     pub fn after(self, event: AofEvent) -> Self {
-        planted!(StaleRewrite if matches!((self, event), (Self::Scheduled, AofEvent::BaseInstalled)), return Self::On);
         match (self, event) {
             (Self::Loading, AofEvent::Loaded { has_file: true }) | (Self::Starting, AofEvent::BaseInstalled) => {
                 Self::On

@@ -33,7 +33,7 @@ use crate::positions::stage::AofStage;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::disk::{Done, Failure, LogFile, Sync};
 use simurgh_kernel::{sim_hooks, time};
-use simurgh_protocol::{planted, rarely};
+use simurgh_protocol::rarely;
 use simurgh_storage::aof::mark::ends_with_mark;
 use simurgh_storage::aof::preallocation;
 use simurgh_storage::aof::seal::Sealer;
@@ -142,7 +142,6 @@ impl AofWriter {
         let adders = self.group_commit.take(appends);
         // Read afterwards, so that a record made under `always` is synced.
         let mode = self.log.status().mode;
-        planted!(ForgottenLastGroup if is_last, return false);
         let is_cut = cut.is_some();
         if is_cut {
             self.log.tell_of_writer(WriterEvent::Switching(true), None);
@@ -226,10 +225,6 @@ impl AofWriter {
             self.log.observer.report(LogFact::Synced(self.synced));
         }
         let event = WriterEvent::Written { appended: self.taken, written, synced: self.synced };
-        planted!(EndAnnounced, let event = {
-            let end = self.log.stream().end;
-            WriterEvent::Written { appended: end, written: end, synced: end }
-        });
         self.log.tell_of_writer(event, self.core);
     }
 
@@ -262,7 +257,6 @@ impl AofWriter {
         self.last_group_ns = began_ns + nanos;
         let is_beside_sync = self.syncer.is_busy();
         self.host.report(WriterReport::Wrote { nanos, has_records, mode, sync, is_beside_sync });
-        planted!(FalseVouching, let sync = Sync::Data);
         if sync == Sync::Data {
             self.synced = position;
             self.last_sync_ns = time::monotonic_ns();

@@ -11,7 +11,7 @@ use super::wait::{Attendant, GivenUp};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
 use simurgh_log::Promise;
-use simurgh_protocol::{CommandError, planted};
+use simurgh_protocol::CommandError;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::memory::transient::CopyGuard;
 use simurgh_store::news::Topic;
@@ -111,9 +111,7 @@ impl DeferredRead {
     /// Holds the reply that begins now as that of a read which has seen this position of the log.
     pub fn hold_reply(client: &mut Client, position: u64) {
         let (Some(promise), start) = (client.session.promise(), client.reply.len()) else { return };
-        planted!(AnswerUnheld, let position = 0);
         client.reply.holds.add(&client.session, start, position, promise);
-        planted!(AnswerUnconfirmed, return);
         if promise == Promise::Quorum {
             client.reply.holds.add_confirmation(&client.session, start);
         }

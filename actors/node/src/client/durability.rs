@@ -139,7 +139,6 @@ impl Acknowledged {
     /// The position is read first: it also moves while there is no file, but a base that is installed later covers it.
     fn is_on_disk(&self, node: &Node) -> bool {
         let is_synced = node.store.log().kept(Promise::Synced) >= self.position;
-        planted!(EarlyWaitAof if node.store.log().status().mode != FsyncMode::Off, return is_synced);
         is_synced && node.store.log().status().stage == AofStage::On
     }
 

@@ -103,7 +103,6 @@ impl Output {
     pub(crate) fn take_back(&mut self, lent: LentReplies) {
         self.buffer = lent.reply;
         self.is_lent = false;
-        planted!(ScriptResendsOutput, return);
         self.sent = lent.sent;
     }
 

@@ -137,7 +137,6 @@ impl ReplyHolds {
 
     /// The message at byte `start` waits for its embargo.
     pub(crate) fn add_embargo(&mut self, session: &Session, start: usize, embargo: &Arc<Embargo>) {
-        planted!(EarlyPush, return);
         let promise = embargo.promise_with(session.promise());
         if let Some(position) = embargo.position() {
             return promise.into_iter().for_each(|promise| self.add(session, start, position, promise));

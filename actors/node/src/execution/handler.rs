@@ -7,6 +7,7 @@ use simurgh_kernel::sim_hooks;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::{Args, planted};
 use simurgh_storage::{CommandRules, Context, Shards};
+use simurgh_store::facts::Executed;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// How a handler has ended.
@@ -37,7 +38,10 @@ impl<'a> HandlerCall<'a> {
     pub fn run(&self, client: &mut Client, shards: &mut dyn Shards) -> bool {
         client.with_context(shards, self.first_hash, |cx| {
             sim_hooks::take_time(|| simurgh_storage::effort::steps(self.command, cx, self.args));
-            simurgh_storage::execute(self.command, cx, self.args, self.raw)
+            let reply_start = cx.reply.len();
+            let succeeded = simurgh_storage::execute(self.command, cx, self.args, self.raw);
+            Executed::report(self.command, cx, self.args, reply_start);
+            succeeded
         })
     }
 }
@@ -70,7 +74,6 @@ impl Client {
         effects.lazy_free = self.session.live.config.replication.lazy_free;
         let stamps_changes = self.session.live.config.max_memory_policy.is_lrm();
         let writes_expire = effects.is_importing || effects.keeps_expired;
-        planted!(StalePause, let writes_expire = effects.is_importing);
         effects.rules =
             CommandRules::new(writes_expire, stamps_changes).with_engine(self.node.store.layout().tier.is_some());
     }

@@ -2,7 +2,7 @@
 
 use super::handles::RoleHandles;
 use simurgh_cluster::role::{RoleAction, RoleEvent};
-use simurgh_kernel::sim_hooks::report_fact;
+use simurgh_kernel::sim_hooks::{report_fact, without_stops};
 use simurgh_log::{Promise, StreamEvent};
 use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
@@ -27,12 +27,15 @@ pub(super) fn change_role(role: &RoleHandles, held: &AllShards<'_>, event: RoleE
             role.replacement.give_up(held);
         }
     }
-    for action in actions {
-        perform(role, action);
-    }
-    if was_primary && role.replication.is_replica() {
-        report_fact(|| Demoted);
-    }
+    // The judge of a demotion cannot tell a client that has connected meanwhile from one that has stayed.
+    without_stops(|| {
+        for action in actions {
+            perform(role, action);
+        }
+        if was_primary && role.replication.is_replica() {
+            report_fact(|| Demoted);
+        }
+    });
     role.state.mailbox().send_once(RoleMessage::RoleChanged);
     role.news.announce(Topic::State);
 }

@@ -12,7 +12,6 @@ use simurgh_kernel::actor::ChildTask;
 use simurgh_kernel::core::abort_on_panic;
 use simurgh_kernel::sim_hooks;
 use simurgh_log::{AofStage, Log, LogEvent, Promise, StreamEvent, StreamHead, Wish};
-use simurgh_protocol::planted;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
@@ -48,10 +47,6 @@ impl DutyKeeper {
         match (group, duty) {
             (Some(group), Duty::Lead { epoch, members, is_unanimous, successor }) => {
                 if !role.log.progress().leads(MemberClaim { group, epoch, node: id }) {
-                    planted!(PromotionEmpties, {
-                        let shards = simurgh_storage::Shard::all(role.shards.layout());
-                        held.send(simurgh_store::shard::ShardMessage::Replace(shards));
-                    });
                     lead(role, held, group, epoch, id, &members, is_unanimous);
                 }
                 match successor {
@@ -65,7 +60,6 @@ impl DutyKeeper {
                 redirect_waits(role);
             }
             (_, Duty::Promise { epoch }) => {
-                planted!(PromiseKeepsLink if role.replication.is_replica(), return self.promise(role, id, epoch));
                 stop_writing(role, held, RoleEvent::GroupWaits, None);
                 self.promise(role, id, epoch);
             }

@@ -5,7 +5,6 @@ use super::handles::RoleHandles;
 use simurgh_cluster::role::{FailoverOrder, Role, RoleEvent};
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
-use simurgh_protocol::planted;
 use simurgh_store::news::Topic;
 use simurgh_store::role::RoleMessage;
 use std::sync::Arc;
@@ -39,9 +38,6 @@ fn caught_up(role: &RoleHandles, order: &FailoverOrder) -> Option<HostPort> {
         .complete()
         .filter(|replica| replica.address.port != 0)
         .filter(|replica| order.target.as_ref().is_none_or(|target| target.is_same(&replica.address)))
-        .find(|replica| {
-            planted!(StaleFailoverTarget, return true);
-            replica.applied == offset
-        })
+        .find(|replica| replica.applied == offset)
         .map(|replica| replica.address.clone())
 }

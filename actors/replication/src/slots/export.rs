@@ -11,7 +11,7 @@ use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::{planted, rarely, sometimes};
+use simurgh_protocol::{rarely, sometimes};
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::snapshotter::{SnapshotTarget, SyncTransfer};
@@ -83,7 +83,6 @@ impl Export<'_> {
     }
 
     fn assert_fenced(&self) {
-        planted!(NoFence, return);
         let routes = self.node.slots().routes().filter(|routes| routes.running(self.number).is_some());
         assert!(
             routes.is_none_or(|routes| routes.fences.contains(&self.number)),
@@ -140,7 +139,6 @@ impl Export<'_> {
             self.changes.iter_mut().try_for_each(SlotChanges::collect)?;
             core::yield_now().await;
         }
-        planted!(ChangesDuringSnapshotLost, self.changes.iter_mut().for_each(|changes| changes.collected.clear()));
         match ended.await {
             Ok(Ok(())) => Ok(ExportEvent::Done),
             Ok(Err(_)) | Err(_) => Err("the snapshot was given up".to_owned()),
@@ -170,7 +168,6 @@ impl Export<'_> {
     }
 
     async fn set_fence(&self, is_raised: bool) -> Result<ExportEvent, String> {
-        planted!(NoFence, let is_raised = false);
         let mut held = self.node.store().shards().suspend().await;
         if is_raised {
             last_slot::check_migrations(self.node, &mut held)?;

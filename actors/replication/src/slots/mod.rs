@@ -33,8 +33,8 @@ use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_node::registry::push::Push;
 use simurgh_node::registry::subscriptions::SubscriptionKind;
+use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
-use simurgh_protocol::{Reply, planted};
 use simurgh_store::facts::GroupFact;
 use simurgh_store::routes::{Routes, SlotTable};
 use simurgh_store::shard::ShardMessage;
@@ -114,7 +114,6 @@ impl SlotKeeper {
 
 /// The slots whose keys the group may store without owning them.
 fn hidden_slots(SlotAssignment { map, group, .. }: &SlotAssignment) -> SlotSet {
-    planted!(ArrivingKeysExpire, return map.groups.get(group).map(|it| it.leftovers.clone()).unwrap_or_default());
     map.hidden_slots(*group)
 }
 
@@ -141,7 +140,6 @@ fn review_waits(clients: &Clients, routes: Option<&Routes>) {
         if waiter.keys.iter().all(|key| may_stay(key)) {
             client.inbox.send(ConnectionMessage::Retry);
         } else {
-            planted!(WaitersKept, continue);
             client.unblock(WaitEnd::RoleChange);
         }
     }

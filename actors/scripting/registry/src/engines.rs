@@ -163,7 +163,10 @@ fn version_of(scripting: &Scripting, which: Engines) -> u64 {
 
 /// Lets this core's idle engines give back the memory of ended runs and deleted code. The timer calls it once a second on each core.
 pub fn tidy_engines(scripting: &Scripting) {
-    IDLE.with_borrow_mut(|idle| idle.retain_mut(|owned| owned.seed != scripting.seed || owned.rest(scripting)));
+    // Simulated cores share their thread-locals.
+    sim_hooks::without_stops(|| {
+        IDLE.with_borrow_mut(|idle| idle.retain_mut(|owned| owned.seed != scripting.seed || owned.rest(scripting)));
+    });
     // The engine stays locked meanwhile. A call that found none would make another, without the state.
     if let Some(mut shared) = scripting.shared_engine.0.try_lock() {
         shared.take_if(|owned| !owned.rest(scripting));

@@ -101,7 +101,8 @@ impl Scripting {
             if let Some(view) = at.map(|at| &views[at]).filter(|view| view.table.version == self.plugins_version()) {
                 return view.clone();
             }
-            let table = self.libraries().plugins.clone();
+            // Simulated cores share their thread-locals.
+            let table = simurgh_kernel::sim_hooks::without_stops(|| self.libraries().plugins.clone());
             let mut guests = at.map(|at| views.remove(at).guests.take()).unwrap_or_default();
             guests.keep_libraries(&table.commands.values().map(|(library, _)| library.id).collect());
             let view = Rc::new(CorePlugins { seed: self.seed, table, guests: RefCell::new(guests) });

@@ -4,7 +4,7 @@
 
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::time;
-use simurgh_protocol::{CommandError, ShardSet, planted};
+use simurgh_protocol::{CommandError, ShardSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -202,9 +202,7 @@ impl LongScripts {
                 }
                 continue;
             }
-            let is_killed = script.decide(ScriptFate::Killed);
-            planted!(KilledWriter, let is_killed = true);
-            if is_killed {
+            if script.decide(ScriptFate::Killed) {
                 script.is_killed.store(true, Ordering::Release);
                 has_killed = true;
             } else {

@@ -11,7 +11,7 @@ use simurgh_kernel::interruption::first_of;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::HostPort;
-use simurgh_protocol::{CommandError, SlotSet, planted, sometimes};
+use simurgh_protocol::{CommandError, SlotSet, sometimes};
 use simurgh_store::control::group::GroupHandle;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -80,15 +80,6 @@ async fn ask_side<Body>(ask: Ask<'_, Body>, group: GroupId, slots: &SlotSet, sid
 impl Errand {
     async fn run<Body>(&self, node: &Node, ask: Ask<'_, Body>) -> Brought<Body> {
         let side = if self.target.is_some() { Side::Source } else { Side::Owner };
-        planted!(
-            TargetBeforeSource,
-            if let Some(target) = self.target.filter(|it| *it != self.group)
-                && let Brought::Answers(_, early) = ask_side(ask, target, &self.slots, Side::Target).await
-                && let Brought::Answers(served, bodies) = ask_side(ask, self.group, &self.slots, side).await
-            {
-                return Brought::Answers(served, bodies.into_iter().chain(early).collect());
-            }
-        );
         let first = ask_side(ask, self.group, &self.slots, side).await;
         let (Some(target), Brought::Answers(served, _)) = (self.target.filter(|it| *it != self.group), &first) else {
             return first;
@@ -140,7 +131,6 @@ pub(crate) async fn gather<Body: Send>(
     skips_silent: bool,
     ask: Ask<'_, Body>,
 ) -> Result<Option<Vec<Body>>, Failure> {
-    planted!(SilentGroupSkipped, let skips_silent = true);
     let (mut bodies, mut patience, mut is_too_large) = (Vec::new(), Patience::default(), false);
     loop {
         let routes = node.slots().routes().ok_or(CommandError::ClusterDown)?;

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_node::execution::admit::routing::check_encryption;
-use simurgh_protocol::{Args, CommandError, planted};
+use simurgh_protocol::{Args, CommandError};
 use simurgh_search::{Counts, Merge, Part, Portion, Scope, SearchError, Settings, Statistics};
 use simurgh_storage::Shards;
 use simurgh_storage::feed::INDEXED_DATABASE;
@@ -76,7 +76,6 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
             Side::Source | Side::Target => Merge::ByKey,
         };
         let scope = Scope { now_ms: attempt.now_ms, slots: Some(&claim.slots), merge };
-        planted!(HiddenKeysCount, let scope = Scope { slots: None, ..scope });
         let body = attempt.with_index(&request, |attempt, opened| {
             pace.with_budget(&request, |budget| match &question.task.0 {
                 Round::Counting => Ok(Body::Counts(request.counts(&opened.state.index, &scope, budget)?)),

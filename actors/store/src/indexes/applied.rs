@@ -6,7 +6,6 @@ use super::document::Document;
 use super::index_set::{IndexSet, Member, Start};
 use super::queue::{Event, QueuedEvent};
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::planted;
 use simurgh_search::{Index, PersistentMap, Request, Settings};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -158,7 +157,6 @@ pub(super) struct Applied {
 impl Applied {
     /// Whether a version made now would have whole commits only.
     pub fn is_whole(&self) -> bool {
-        planted!(CommitSplit, return true);
         self.current.is_none() && !self.is_open
     }
 

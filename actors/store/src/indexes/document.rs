@@ -1,7 +1,7 @@
 //! The copy of a key that leaves its shard, for an index or for a query's reply.
 
 use simurgh_json::Json;
-use simurgh_protocol::{HashSlot, planted};
+use simurgh_protocol::HashSlot;
 use simurgh_search::{Content, Definition, HashFields};
 use simurgh_storage::cold::{LoadError, Need};
 use simurgh_storage::values::hash::{Hash, HashRow};
@@ -114,6 +114,5 @@ pub fn read_document(database: &mut Database, key: &Key<'_>, wanted: &WantedFiel
     let plain = database.get(key).map(|entry| entry.expand());
     let entry = plain.as_ref().map(|plain| plain.view());
     let (expires_at, content) = entry.map_or((None, None), |entry| (end_of(entry), content_of(entry, wanted)));
-    planted!(ExpiryIgnored, let expires_at = None);
     Ok(Document { key: key.bytes.into(), expires_at, content })
 }

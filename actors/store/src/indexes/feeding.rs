@@ -8,8 +8,8 @@ use super::index_set::{Member, Renewal};
 use super::queue::{Event, Queue};
 use super::{IndexerMessage, Indexes, VersionOffer};
 use simurgh_kernel::sync::oneshot;
+use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::{ShardSet, planted};
 use simurgh_search::Catalog;
 use simurgh_storage::feed::{Coverage, INDEXED_DATABASE, Keeper, Upheaval};
 use simurgh_storage::{Key, Shard, Shards};
@@ -81,7 +81,6 @@ impl Indexes {
             return None;
         }
         let (count, position) = (changes.documents.len(), shards.last_position());
-        planted!(NoFeedWithoutLog if position == 0, changes.documents.clear());
         let mut queue = self.queue.lock();
         for key in &changes.unreadable {
             let catalog = queue.index_set.catalog.clone();
@@ -132,7 +131,6 @@ impl Indexes {
 
     /// Takes the catalog of loaded data, and lets all indexes be built anew. All shards are held, or no client sees them yet.
     pub fn install(&self, catalog: Catalog) {
-        planted!(OldIndexKept if !self.index_set().members.is_empty(), return);
         let mut queue = self.queue.lock();
         if !(catalog.is_empty() && queue.index_set.catalog.is_empty()) {
             self.replace_index_set(&mut queue, catalog, Renewal::All, true);
@@ -141,7 +139,6 @@ impl Indexes {
 
     /// All keys were replaced, so all indexes are built anew. All shards are held. The build begins their feeds again.
     pub(crate) fn rebuild(&self, shards: &mut dyn Shards) {
-        planted!(OldIndexKept, return self.cover(shards));
         self.install(self.index_set().catalog.clone());
         held_shards(shards).iter().for_each(|index| shards.shard(index).set_coverage(None));
     }

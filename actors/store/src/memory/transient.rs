@@ -4,7 +4,6 @@
 //! whether there is any. The sums are estimates for INFO, and they stand in for the allocator in the simulator.
 
 use simurgh_kernel::lock::Lock;
-use simurgh_protocol::planted;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
@@ -114,9 +113,7 @@ impl TransientMemory {
         let copy_bytes: usize = holders.copies.iter().map(LoadingCopy::bytes).sum();
         let discarded_bytes = self.discarded_bytes.load(Relaxed);
         let has_snapshot = !holders.snapshots.is_empty();
-        planted!(SnapshotEvicts, let has_snapshot = false);
         let has_copy = !holders.copies.is_empty();
-        planted!(CopyEvicts, let has_copy = false);
         TransientUsage {
             is_held: has_snapshot || has_copy || discarded_bytes > 0,
             bytes: snapshot_bytes + copy_bytes + discarded_bytes,

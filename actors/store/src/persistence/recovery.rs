@@ -28,7 +28,7 @@ use adopt::BaseSource;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::{random, time};
 use simurgh_log::{StreamEvent, StreamStart, fresh_id};
-use simurgh_protocol::{planted, sometimes};
+use simurgh_protocol::sometimes;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
 use simurgh_storage::aof::record;
@@ -158,8 +158,6 @@ async fn cut(disk: &dyn Disk, path: &str, end: &AofEnd) -> Result<(), RecoveryEr
     }
     let length = end.keep;
     if Some(length) < length_of(disk, path).await? {
-        planted!(TailKept, return Ok(()));
-        planted!(TailCutTooFar, let length = length.saturating_sub(1));
         disk.truncate(path, length).await.map_err(disk_error(path))?;
     }
     Ok(())
@@ -270,11 +268,9 @@ async fn open(
         let path = place.path(&last.name);
         let mut file = disk.append(&path).await.map_err(disk_error(&path))?;
         disk.sync_directory(folder).await.map_err(disk_error(folder))?;
-        planted!(Unsettled, let end = None);
         if let Some(end) = end {
             settle(disk, &mut file, &path, &end).await?;
         }
-        planted!(ForeignStartLine, let follows_foreign = false);
         if follows_foreign && file.length() == 0 {
             // A start line at the very front claims to continue the increment before, which may be empty.
             let mut select = Vec::new();

@@ -15,7 +15,6 @@ use simurgh_kernel::time;
 use simurgh_kernel::time::seconds_since;
 use simurgh_log::AofStage;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::planted;
 use std::time::Duration;
 
 /// A replica acknowledges each second.
@@ -283,7 +282,6 @@ impl Store {
         if !self.log.status().stage.lacks_base() || self.log.status().is_stalled {
             return true;
         }
-        planted!(StopWithoutBase, return true);
         let _quiet = self.snapshots.quiesce().await;
         let folder = AofLocation::of(self).folder;
         tracing::info!("Finishing the first base of the append-only file in {folder} before exiting");
@@ -299,9 +297,6 @@ impl Store {
     }
 
     fn fence_writes(&self) {
-        planted!(StopUsesPause, {
-            return self.pause.begin(crate::control::pause::Paused::Writes, i64::MAX, 0);
-        });
         self.pause.raise_fence(WriteFence::FinalSnapshot);
     }
 
@@ -316,7 +311,6 @@ impl Store {
         let Some(ended) = ended else { return true };
         let is_saved = matches!(ended.await, Ok(Ok(())));
         if !is_saved {
-            planted!(StopUsesPause, self.pause.end());
             // Another stop may have saved its snapshot before this one failed.
             if !self.shutdown.is_asked() {
                 self.pause.lift_fence(WriteFence::FinalSnapshot);

@@ -11,7 +11,7 @@ use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::{blocking, core};
 use simurgh_log::{AofStage, LogEvent, Promise, Wish};
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::{planted, sometimes};
+use simurgh_protocol::sometimes;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::FileKind;
 use simurgh_storage::aof::mark::StreamMark;
@@ -63,7 +63,6 @@ pub async fn until_freed(store: &Arc<Store>) {
 pub fn put_back(store: &Arc<Store>, held: &mut AllShards<'_>, loaded: LoadedData) {
     if store.replacement.set_unloaded(false) {
         sometimes!(LoadedAgain);
-        planted!(StaysUnloaded, return);
         held.send(ShardMessage::Replace(loaded.shards));
         store.news.announce(Topic::State);
         loaded.definitions.install();
@@ -116,7 +115,6 @@ async fn search_from(
 
 /// Loads the files of an unloaded member, without the records from `end` on.
 pub async fn load_files(store: &Arc<Store>, end: Option<IncrementPlace>) -> Result<LoadedData, RecoveryError> {
-    planted!(CutKeepsEnd, let end = None::<IncrementPlace>);
     let location = AofLocation::of(store);
     let manifest = current_manifest(&DataFolder::of(store), &location).await?;
     let bytes = store.files.bytes();

@@ -4,7 +4,6 @@ use simurgh_cluster::replication::MemberClaim;
 use simurgh_cluster::role::Role;
 use simurgh_kernel::time::{self, seconds_since};
 use simurgh_protocol::config::HostPort;
-use simurgh_protocol::planted;
 use std::collections::BTreeMap;
 
 /// How far an attached replica has come.
@@ -159,7 +158,6 @@ impl ReplicationPeers {
 
     /// How many replicas have applied the stream up to `offset`, or have it `on_disk`.
     pub fn holding(&self, offset: u64, on_disk: bool) -> i64 {
-        planted!(WaitCountsLagging, let offset = 0);
         let reached =
             self.complete().filter_map(|replica| if on_disk { replica.synced } else { Some(replica.applied) });
         // A replica at 0 may have acknowledged nothing. The GETACK of a wait takes it past 0.

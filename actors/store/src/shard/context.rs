@@ -7,11 +7,13 @@ use crate::control::debug::DebugSwitches;
 use crate::control::idleness::Idleness;
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
+use crate::facts::Removed;
 use crate::indexes::Indexes;
 use crate::memory::gauge::Gauge;
 use crate::memory::reaper::Reaper;
 use crate::role::Replication;
 use crate::stats::Stats;
+use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_storage::{Effects, Layout, Random, Shard, Shards};
 use std::io;
 use std::sync::{Arc, Weak};
@@ -115,6 +117,11 @@ impl ShardContext {
         committer.prepare(&mut effects);
         effects.lazy_free = live.config.replication.lazy_free;
         let result = change(shards.shard(index), &mut effects);
+        report_fact(|| Removed {
+            records: effects.runs().map(|(database, records)| (database, records.to_vec())).collect(),
+            policy: Some(live.config.max_memory_policy)
+                .filter(|_| live.config.max_memory_bytes > 0 || live.config.engine_max_bytes > 0),
+        });
         committer.commit_change(live, &mut effects, shards, index);
         result
     }

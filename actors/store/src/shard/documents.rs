@@ -9,7 +9,7 @@ use crate::indexes::{Member, WantedFields, read_document};
 use crate::memory::reaper::Reaper;
 use simurgh_cluster::SlotSet;
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::{HashSlot, planted, sometimes};
+use simurgh_protocol::{HashSlot, sometimes};
 use simurgh_search::{Content, Index, KeyKind};
 use simurgh_storage::cold::{ListedKey, LoadError, Need, ScanPlace};
 use simurgh_storage::feed::INDEXED_DATABASE;
@@ -192,7 +192,6 @@ impl HitCopies {
         }
         let feed = shard.feed().filter(|_| !self.member.life.has_ended()).ok_or(ReadFailure::Outdated)?;
         let may_have_changed = feed.may_have_changed(key.hash, self.ticket);
-        planted!(NewerContent, let may_have_changed = false);
         let kept = may_have_changed.then(|| self.keeper.as_ref().map_or(Kept::Lost, |keeper| keeper.get(key.bytes)));
         self.contents[place] = match kept {
             None | Some(Kept::Unchanged) => {

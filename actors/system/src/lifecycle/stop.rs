@@ -6,7 +6,6 @@ use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
 use simurgh_log::{AofStage, ClosedAof};
 use simurgh_node::Node;
-use simurgh_protocol::planted;
 use simurgh_store::log_host;
 use simurgh_store::news::Topic;
 use std::sync::Arc;
@@ -54,7 +53,6 @@ impl Running {
         simurgh_group::announce_stop(&self.node).await;
         let _ = time::timeout(Duration::from_secs(5), self.node.clients().until_empty()).await;
         let is_forced = self.node.store().shutdown().is_forced();
-        planted!(StopWithoutBase, let is_forced = true);
         if !is_forced {
             self.finish_late_base().await;
         }
@@ -63,7 +61,6 @@ impl Running {
             simurgh_queries::save_hints_at_stop(self.node.store()).await;
         }
         let is_kept = self.report();
-        planted!(StopWithoutBase, let is_kept = true);
         if let Some(trail) = self.node.audit() {
             trail.close().await;
         }

@@ -10,7 +10,6 @@ use crate::group::map::{Reign, majority_of};
 use crate::group::message::Message;
 use crate::group::names::{LogEnd, LogPlace, Members, NodeAddress, NodeId};
 use crate::group::peers::Peer;
-use simurgh_protocol::planted;
 
 /// A switchover on the primary.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +50,6 @@ impl Duties {
             (Some(election), _) => Duty::Promise { epoch: election.epoch },
             (None, Some(reign)) if reign.primary == id => {
                 let is_same_run = reign.run == local.run.id();
-                planted!(LeadsAfterCrash, let is_same_run = true);
                 if !is_same_run || self.resigned == Some(reign.epoch) {
                     return Duty::Idle;
                 }

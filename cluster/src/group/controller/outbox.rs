@@ -8,7 +8,6 @@ use crate::group::message::{Beacon, Envelope, Message};
 use crate::group::names::{NodeAddress, NodeId};
 use crate::group::wire;
 use bytes::Bytes;
-use simurgh_protocol::planted;
 use std::collections::BTreeSet;
 
 #[derive(Default)]
@@ -27,7 +26,6 @@ impl Outbox {
 
     pub fn put_save_first(&mut self, save: GroupAction) {
         self.actions.insert(0, save);
-        planted!(SentBeforeSaved, self.actions.rotate_left(1));
     }
 
     pub fn take(&mut self, local: &LocalNode) -> Vec<GroupAction> {

@@ -12,7 +12,6 @@ use crate::group::consensus::{ControlLog, RaftKind, RaftMessage};
 use crate::group::map::majority_of;
 use crate::group::names::{GroupId, LogEnd, NodeId};
 use crate::group::saved::SavedState;
-use simurgh_protocol::planted;
 
 /// What the state file is known to have.
 #[derive(Clone, Copy, Debug)]
@@ -82,7 +81,6 @@ impl StateFile {
         let has_new_epoch = local.synced_end().epoch > local.membership.identity().synced.epoch;
         let is_due = age_ms >= local.settings.rules.timeout_ms || (has_new_epoch && age_ms >= NEW_EPOCH_DELAY_MS);
         if is_due && (known_ends(local) != self.saved_ends.1 || local.membership.map_rank() != self.saved_map_index) {
-            planted!(EndsNeverRefreshed, return);
             let bytes = self.encode_state(local);
             outbox.push(GroupAction::Refresh(bytes));
         }

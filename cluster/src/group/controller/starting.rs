@@ -10,7 +10,6 @@ use super::routes::Routes;
 use super::{Duty, GroupController};
 use crate::group::names::LogEnd;
 use crate::group::saved::SavedState;
-use simurgh_protocol::planted;
 
 const LOST_WRITES: &str = "its append-only file has less than it once had";
 
@@ -38,7 +37,6 @@ impl GroupController {
     }
 
     fn check_own_copy(&mut self) {
-        planted!(OldCopyTrusted, return);
         if self.local.data.is_cache && !self.local.settings.is_arbiter {
             self.note_lost_writes("it has restarted with appendonly no");
         } else if self.local.synced_end().lacks(self.local.membership.identity().synced) {

@@ -6,7 +6,7 @@ use crate::group::names::{GroupId, NodeId};
 use crate::group::versions::{ProtocolVersion, VersionRange};
 use crate::ownership::OpenSlot;
 use bytes::Bytes;
-use simurgh_protocol::{HashSlot, SlotSet, planted};
+use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;
 
 /// The most bytes of all users' names and rules.
@@ -143,9 +143,7 @@ impl ClusterMap {
         changes: &[MapChange],
     ) {
         let last = self.requests.get(&by).map(|last| last.number);
-        let is_repeated = last >= Some(number);
-        planted!(RepeatedRequest, let is_repeated = false);
-        if is_repeated {
+        if last >= Some(number) {
             return;
         }
         let refusal = self.changed_in(index, version, by, changes).map(|changed| *self = changed).err();
@@ -249,9 +247,7 @@ impl ClusterMap {
         let news: UserChanges =
             changes.clone().into_iter().filter(|(name, rules)| self.users.get(name) != Some(rules)).collect();
         let has_changed = |name| self.users_changed_at.get(name).is_some_and(|index| *index > seen);
-        let is_conflict = news.keys().any(has_changed);
-        planted!(RepeatedRequest, let is_conflict = false);
-        if is_conflict {
+        if news.keys().any(has_changed) {
             return Err("another change of the same user came first, so this one was not made. Try again".to_owned());
         }
         self.users_changed_at.extend(news.keys().map(|name| (name.clone(), index)));

@@ -4,7 +4,7 @@
 use super::{ClusterMap, Refusal};
 use crate::group::names::{GroupId, LogEnd, NodeId};
 use crate::group::versions::ProtocolVersion;
-use simurgh_protocol::{SlotSet, planted};
+use simurgh_protocol::SlotSet;
 
 /// How many migrations may run at once.
 const RUNNING_MAX: usize = 1024;
@@ -132,14 +132,12 @@ impl ClusterMap {
 
     fn leave_over(&mut self, ended: &Migration) {
         if let Some(target) = self.groups.get_mut(&ended.to).filter(|_| ended.is_accepted) {
-            planted!(LeftoversKept, return);
             target.leftovers = target.leftovers.union(&ended.slots);
         }
     }
 
     /// A new source has no fence, and a new target may lack keys.
     pub(super) fn fail_migrations_at_election(&mut self, group: GroupId) {
-        planted!(OutlivesElection, return);
         self.fail_migrations_of(group, "a group has elected a primary meanwhile");
     }
 

@@ -60,7 +60,6 @@ impl ReignPlanner<'_> {
     fn appoint(&self, election: Election) -> Option<MapEntry> {
         let group = self.group;
         let sets = group.member_sets.as_slice();
-        planted!(NewestMembersOnly, let sets = &sets[sets.len() - 1..]);
         let candidates: Members = sets.iter().flatten().copied().filter(|node| group.nodes.contains(node)).collect();
         let promises = self.promises(&candidates, election);
         // A log that has lost writes may still be the longest, but says nothing about what is committed.
@@ -117,7 +116,7 @@ impl ReignPlanner<'_> {
 
     /// The rules of an election, for a winner whose log ends at `end`.
     fn assert_winner(&self, end: LogEnd, promises: &BTreeMap<NodeId, LogEnd>) {
-        planted!(NewestMembersOnly | OnePromiseTooFew | LongestLogWins, return);
+        planted!(OnePromiseTooFew, return);
         for members in self.group.member_sets.iter().filter(|_| !self.is_vouched_for(end, promises)) {
             let covered = promises.iter().filter(|(node, own)| members.contains(node) && **own <= end).count();
             let needed = copies_needed(members.len(), self.group.are_sets_unanimous);
@@ -137,7 +136,6 @@ impl ReignPlanner<'_> {
 
     /// The log decides. The rest only breaks ties.
     fn rank(&self, node: NodeId, end: LogEnd, election: Election) -> impl Ord + use<> {
-        planted!(LongestLogWins, let end = LogEnd { epoch: 0, ..end });
         let priority = self.beacon(node).map_or(0, |beacon| beacon.priority);
         let is_former = self.group.reign.as_ref().is_some_and(|reign| reign.primary == node);
         (
@@ -172,7 +170,6 @@ impl ReignPlanner<'_> {
             return if is_gone && is_replaceable && !is_followed { elect(None) } else { None };
         };
         let has_restarted = self.planner.alive[&reign.primary].run != reign.run;
-        planted!(LeadsAfterCrash, let has_restarted = false);
         if has_restarted {
             return elect(None);
         }

@@ -7,11 +7,12 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::queries::Question;
 use super::{SearchRecorder, answers};
+use crate::client::is_refusal;
 use crate::client::{number, text};
 use crate::features::Feature;
 use crate::judge::search::{Clocks, Search, Seen};
 use crate::request;
-use crate::workload::session::{self, is_refusal};
+use crate::workload::session;
 use crate::world::Moment;
 
 /// The longest way of a key to the target of a MIGRATE.

@@ -8,10 +8,10 @@ use super::layout::{Index, LASTING, MEMOS, PASSING, ShelfKeys};
 use super::queries::Question;
 use super::session::{Session, Start};
 use super::{SearchRecorder, searcher};
+use crate::client::is_refusal;
 use crate::client::text;
 use crate::judge::search::{Format, Seen, Shelf};
 use crate::request::{self, Request};
-use crate::workload::session::is_refusal;
 use crate::world::SimWorld;
 
 /// Runs commands, each behind the number of its words, if the head has the value of the first argument. After a query it lets

@@ -6,10 +6,10 @@ use simurgh_protocol::resp::decode::Value;
 use super::changes::{Command, Draft};
 use super::gauge::Gauge;
 use super::{SeriesRecorder, Session, pause, transaction};
+use crate::client::is_refusal;
 use crate::client::text;
 use crate::judge::series::{Outcome, SeriesHistory};
 use crate::request::Request;
-use crate::workload::session::is_refusal;
 use crate::world::SimWorld;
 
 /// A gauge is replaced once its samples reach this time.

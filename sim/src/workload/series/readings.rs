@@ -5,11 +5,11 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::gauge::Gauge;
 use super::{Session, transaction};
+use crate::client::is_refusal;
 use crate::client::{number, text};
 use crate::judge::series::{Destination, Reading, Samples};
 use crate::request;
 use crate::tally;
-use crate::workload::session::is_refusal;
 
 /// How the series are read together.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -8,12 +8,10 @@
 //! | `kinds` | the commands that make and change each type |
 //! | `items` | draws the items of a timeline |
 //! | `record` | what the client has seen, and its judge |
-//! | `reference` | a server without an engine, whose replies must be the same |
 
 mod items;
 mod kinds;
 mod record;
-mod reference;
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -25,6 +23,7 @@ use simurgh_protocol::resp::decode::Value;
 use crate::busy;
 use crate::client::{number, text};
 use crate::engine::disk::judges_walks;
+use crate::features::Feature;
 use crate::options::Course;
 use crate::request::{self, Request};
 use crate::swarm::plan::PASSWORD;
@@ -32,8 +31,6 @@ use crate::tally;
 use crate::world::{Finding, SimWorld};
 use items::Item;
 pub use record::StockRecorder;
-use reference::Reference;
-pub use reference::{REFERENCE, has_reference};
 
 /// The longest pause between two turns.
 const PAUSE_MS_MAX: u64 = 250;
@@ -51,7 +48,6 @@ const DEFINITIONS: [&str; 2] = [
 struct Keeper {
     session: super::session::Session<StockRecorder>,
     items: Vec<Item>,
-    reference: Option<Reference>,
 }
 
 /// Runs the client until the world stops.
@@ -79,7 +75,7 @@ pub async fn run(world: SimWorld, recorder: StockRecorder) {
             None => {
                 let index = random.index(keeper.items.len());
                 match random.below(3) {
-                    0 if keeper.is_compared(index) => keeper.read(index).await,
+                    0 if keeper.may_have_pages(index) => keeper.read(index).await,
                     0 | 1 => keeper.change(index).await,
                     _ => keeper.look(index).await,
                 }
@@ -91,7 +87,6 @@ pub async fn run(world: SimWorld, recorder: StockRecorder) {
 /// Looks at each item once more, when all faults have ended and the other clients are gone.
 pub async fn look(world: SimWorld, recorder: StockRecorder) {
     let mut keeper = Keeper::new(&world, &recorder, "last look at the stock");
-    let reference = keeper.reference.take();
     for index in (0..keeper.items.len()).filter(|index| recorder.has_item(*index)) {
         for attempt in 1..=LAST_TRIES {
             if keeper.session.connect().await.is_some() && keeper.look(index).await.is_some() {
@@ -101,7 +96,6 @@ pub async fn look(world: SimWorld, recorder: StockRecorder) {
             }
         }
     }
-    keeper.reference = reference;
     for index in 0..keeper.items.len() {
         keeper.use_cold(index).await;
     }
@@ -113,8 +107,7 @@ impl Keeper {
         if world.options.course == Course::Swarm {
             session.client = session.client.greeting(&format!("AUTH default {PASSWORD}"));
         }
-        let reference = has_reference(&world.options).then(Reference::new);
-        Self { session, items: Item::draw_all(&world.options), reference }
+        Self { session, items: Item::draw_all(&world.options) }
     }
 
     /// The pauses grow once the items are made, so that a long timeline costs little more than a short one.
@@ -126,20 +119,13 @@ impl Keeper {
         self.session.pause().await && !is_over(&self.session.world)
     }
 
-    /// Whether the reference has the item too.
-    fn is_compared(&self, index: usize) -> bool {
-        self.reference.is_some() && self.items[index].is_judged && !self.items[index].kind.reads.is_empty()
-    }
-
-    async fn compare(&mut self, index: usize, lines: &[String], replies: &[Value]) {
-        if self.is_compared(index)
-            && let Some(reference) = &mut self.reference
-        {
-            match reference.repeat(index, lines, replies).await {
-                Ok(is_in_step) => self.items[index].is_made &= is_in_step,
-                Err(what) => self.session.find(what),
-            }
-        }
+    /// Whether the item may be in pages. The directives of a swarm may change how they are read.
+    fn may_have_pages(&self, index: usize) -> bool {
+        let (options, item) = (&self.session.world.options, &self.items[index]);
+        options.adds(Feature::Engine)
+            && options.course != Course::Swarm
+            && item.is_judged
+            && !item.kind.reads.is_empty()
     }
 
     /// Sends a pipeline in the item's database.
@@ -162,7 +148,6 @@ impl Keeper {
             return None;
         }
         self.items[index].is_made |= last > 0;
-        self.compare(index, &lines, &results).await;
         // MIGRATE sends the time that a key has left, as in Redis. So the moment of its expiry, which is shown last, moves.
         let end = results.len() - usize::from(self.session.world.has_open_slot_since(0));
         let shown: Vec<String> = results[last + 1..end].iter().map(|reply| format!("{reply:?}")).collect();
@@ -192,9 +177,9 @@ impl Keeper {
         Some(())
     }
 
-    /// S4: a command that needs only some pages finds them before it takes its shard, so that no other client waits for the disk.
+    /// S3: a command that needs only some pages finds them before it takes its shard, so that no other client waits for the disk.
     async fn use_cold(&mut self, index: usize) -> Option<()> {
-        self.is_compared(index).then_some(())?;
+        self.may_have_pages(index).then_some(())?;
         // The first request may only learn where the slot is.
         self.look(index).await;
         self.session.connect().await?;
@@ -223,13 +208,13 @@ impl Keeper {
                         .iter()
                         .for_each(|shard| _ = held.get(shard).drop_all(&mut Vec::new()));
                 }
-                let (before, walks, replies) = (stalls()?, judges_walks(), self.send(index, &lines).await?);
+                let (before, walks) = (stalls()?, judges_walks());
+                self.send(index, &lines).await?;
                 let has_stalled = is_planned && stalls()? > before && judges_walks() == walks;
-                self.compare(index, &lines, &replies).await;
                 if !has_stalled {
                     break;
                 } else if attempt == 5 {
-                    self.session.find(format!("S4: {} reads a page while it holds its shard", lines[1]));
+                    self.session.find(format!("S3: {} reads a page while it holds its shard", lines[1]));
                 }
             }
         }
@@ -238,10 +223,7 @@ impl Keeper {
 
     /// Reads outside a transaction, so that each command finds its pages by itself.
     async fn read(&mut self, index: usize) -> Option<()> {
-        let state = vec![format!("GET {}", self.items[index].state_key())];
-        let lines = [state.clone(), self.items[index].draw_reads(&mut self.session.random), state].concat();
-        let replies = self.send(index, &lines).await.filter(|replies| replies.first() == replies.last())?;
-        self.compare(index, &lines, &replies).await;
-        Some(())
+        let lines = self.items[index].draw_reads(&mut self.session.random);
+        self.send(index, &lines).await.map(drop)
     }
 }

@@ -62,7 +62,6 @@ impl Context<'_> {
         }
         if let Some(lookups) = &mut self.effects.sharing {
             let position = shard.log_position;
-            planted!(FirstShardOnly if lookups.hits + lookups.misses > 0, let position = 0);
             lookups.position = lookups.position.max(position);
             *(if entry.is_some() { &mut lookups.hits } else { &mut lookups.misses }) += u32::from(traces.count);
         }

@@ -4,7 +4,7 @@ use super::with_series;
 use crate::family::Adapter;
 use simurgh_keyspace::cold::Need;
 use simurgh_keyspace::database::Database;
-use simurgh_protocol::{CommandError, HashSlot, ShardSet, planted};
+use simurgh_protocol::{CommandError, HashSlot, ShardSet};
 use simurgh_series::{Defaults, Series, SeriesContext};
 use simurgh_values::collection::CollectionKind;
 use simurgh_values::primitives::key_hash::Key;
@@ -32,7 +32,6 @@ impl SeriesContext for Adapter<'_, '_> {
             return Err(NOT_HELD);
         }
         let dependent = self.first_key().filter(|_| !keys.is_empty());
-        planted!(JournalFiresRule, let dependent = None);
         if let Some(own) = dependent {
             self.cx.database_of(&own).cold.iter_mut().for_each(|cold| cold.forgo_journal());
         }

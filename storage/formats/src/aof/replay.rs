@@ -40,7 +40,6 @@ use super::role::RecordRole;
 use super::seal::{self, Annotation, AnnotationLine, Seal, Sealer};
 use super::tail::SealSearch;
 pub use super::verdict::{AofEnd, DamageReason, ReplayError, TruncatedTail};
-use simurgh_protocol::planted;
 use simurgh_protocol::resp::{Args, Range};
 
 mod judge;
@@ -411,7 +410,6 @@ impl Replay {
         let group = sealed.tail().saturating_sub(self.buffer_offset) as usize;
         let mut running = sealed.running;
         running.absorb(&self.buffer[summed..line]);
-        planted!(TrustingReplay, let running = Sealer::new(seal.position, seal.chain));
         if (running.position(), running.chain()) != (seal.position, seal.chain) {
             return self.damage_at(group, DamageReason::Sum);
         }

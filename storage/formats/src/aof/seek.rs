@@ -3,7 +3,6 @@
 use super::mark::StreamMark;
 use super::record::{self, Parsed, RecordLimits};
 use super::seal::{self, Annotation, AnnotationLine, first_line};
-use simurgh_protocol::planted;
 
 /// What a piece of an increment has shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +69,6 @@ impl OffsetSearch {
             if mark.offset > self.wanted {
                 let is_at_front =
                     self.reached.is_some_and(|reached| reached.offset == self.wanted || records.is_empty());
-                planted!(CutAtMark, let is_at_front = self.reached.is_some());
                 let within = start_of_last(mark.offset - self.wanted, &records).filter(|_| is_same);
                 let byte = if is_at_front { Some(passed) } else { within };
                 return byte.map_or(Sought::Missing, |byte| Sought::Found { byte, previous: self.reached, next: mark });

@@ -119,7 +119,6 @@ impl ColdKeys {
         let key = Key { bytes: entry.key(), hash };
         self.list(&key, Some(entry), false, pinned_memory(entry));
         if !self.large.is_empty() && self.journaling != Some(hash) {
-            planted!(JournalWithGap, return);
             self.large.remove(key.bytes);
         }
     }
@@ -145,7 +144,7 @@ impl ColdKeys {
     }
 
     fn assert_absent(&self, key: &Key<'_>) {
-        planted!(AnyEngineMistake, return);
+        planted!(ChangedMarkedClean, return);
         debug_assert!(self.is_known_absent(key), "a cold key is overwritten unseen");
     }
 
@@ -153,7 +152,6 @@ impl ColdKeys {
     fn list(&mut self, key: &Key<'_>, old: Option<EntryRef<'_>>, is_unread: bool, memory: usize) {
         let Err(place) = self.changed.find(key) else { return };
         let is_encoding = self.frozen.unencoded > 0;
-        planted!(ValueFromAfterCut, let is_encoding = false);
         if is_encoding && let Ok(frozen) = self.frozen.find(key) {
             self.encode(frozen, old);
         }

@@ -215,11 +215,6 @@ pub fn cut(shards: &mut dyn Shards, layout: &Layout, former: &BTreeMap<usize, u6
         }
     }
     let new_space = || tier.open_space(tier.new_id());
-    planted!(SpaceReused, {
-        for (number, space) in &mut used {
-            space.get_or_insert_with(|| former.get(number).map_or_else(new_space, |id| tier.open_space(*id)));
-        }
-    });
     let spaces: BTreeMap<_, _> =
         used.into_iter().map(|(number, space)| (number, space.unwrap_or_else(new_space))).collect();
     spaces.values().for_each(|space| _ = space.begun_cuts.fetch_add(1, Relaxed));
@@ -291,7 +286,6 @@ impl Shard {
             let Some(cold) = &mut self.database_mut(number).cold else { continue };
             cold.encoded.clear();
             let frozen = std::mem::take(&mut cold.frozen);
-            planted!(FailedCheckpointReleased, let is_stored = true);
             if !is_stored {
                 cold.thaw(frozen);
                 continue;

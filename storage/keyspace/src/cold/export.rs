@@ -15,7 +15,6 @@ use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
 use simurgh_formats::rdb::paged::annex_of;
 use simurgh_protocol::data_types::SERIES;
-use simurgh_protocol::planted;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Entry, EntryRef};
 use simurgh_values::paged::{ElementType, PageTree};
@@ -84,7 +83,6 @@ impl ExportPart {
         // Before its first checkpoint a database has no records. That checkpoint may free its pages while the snapshot runs.
         let (has_records, space) = database.space().map_or((false, 0), |space| (true, space.id));
         let changed = Arc::new(cold.changed_keys());
-        planted!(SnapshotOfOldValue, let changed = Arc::new(ChangedKeys::default()));
         let candidates = changed.iter().filter(|key| cold.has_stubs && covers(plan, key.slot()));
         let stubs = candidates.filter_map(|key| {
             let entry = database.get_plain(&key)?;

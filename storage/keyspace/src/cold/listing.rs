@@ -8,7 +8,6 @@ use crate::database::Database;
 use simurgh_engines::{Error, Record, View};
 use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
-use simurgh_protocol::planted;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{EntryRef, StoredRef};
 use simurgh_values::primitives::key_hash::{Key, SLOTS, slot_of};
@@ -187,9 +186,7 @@ impl Database {
         for record in records.iter().take_while(|record| hashes.contains(&hash_of(record))) {
             let (hash, head) = Head::of_record(record)?;
             let key = Key { bytes: head.key, hash };
-            let is_dirty = cold.is_dirty(&key);
-            planted!(DeletedKeyListed if self.get(&key).is_none(), let is_dirty = false);
-            if !is_dirty {
+            if !cold.is_dirty(&key) {
                 with(&*view, Walked::Stored(hash, head))?;
             }
         }

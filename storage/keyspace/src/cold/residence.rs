@@ -17,7 +17,7 @@ use simurgh_engines::{Error, View};
 use simurgh_formats::engine::counts::{KeyCounts, wrong_counts};
 use simurgh_formats::engine::head::{Head, KeyFacts, Parts, ValuePlace};
 use simurgh_formats::engine::{damaged, keys};
-use simurgh_protocol::{CommandError, planted};
+use simurgh_protocol::CommandError;
 use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::{Entry, EntryRef};
 use simurgh_values::paged::PageTree;
@@ -173,7 +173,6 @@ impl Fetch {
         };
         if let Err(LoadError::Engine(_)) = found {
             self.tier.read_errors.fetch_add(1, Relaxed);
-            planted!(FailedReadAbsent, return Fetched { fetch: self, found: Ok(None), head_bytes });
         }
         Fetched { fetch: self, found, head_bytes }
     }
@@ -227,7 +226,6 @@ impl ColdKeys {
     pub(crate) fn is_known_absent(&self, key: &Key<'_>) -> bool {
         let is_not_stored = (self.len_of_slot_at_most(key.slot()) == 0 && !self.has_uncounted_keys)
             || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes);
-        planted!(DeletionForgotten, return is_not_stored);
         is_not_stored || self.is_dirty(key)
     }
 
@@ -237,7 +235,6 @@ impl ColdKeys {
         if is_awaited {
             self.fetching.remove(&key.hash);
         }
-        planted!(LateFetchInstalled, return true);
         is_awaited
     }
 
@@ -372,7 +369,6 @@ impl Database {
     /// Loads a key that a lookup has missed, although its command did not name it. The lookup has no way to report an error.
     #[cold]
     pub(crate) fn load_missed(&mut self, key: &Key<'_>) {
-        planted!(UndeclaredKeySkipped, return);
         if let Err(error) = self.load_without_pages(key, Need::ValueAtAnySize) {
             panic!("the server stops in the middle of a command, which must not take a key for absent: {error}");
         }

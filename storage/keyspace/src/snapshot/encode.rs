@@ -4,7 +4,6 @@ use simurgh_formats::rdb::dump::dump;
 use simurgh_formats::rdb::value::write_tail;
 use simurgh_formats::rdb::write::{Access, write_front, write_key, write_redis_7_stream, write_valkey_hash};
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::planted;
 use simurgh_protocol::resp::encode_command;
 use simurgh_values::access::{AccessPolicy, idle_seconds};
 use simurgh_values::collection::Collection;
@@ -23,11 +22,6 @@ pub fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>) {
         SnapshotFormat::Rdb if write_in_dialect(out, plan, entry, true) => {}
         SnapshotFormat::Rdb => write_key(out, entry, access_of(plan, entry), plan.compresses),
         SnapshotFormat::Commands => {
-            planted!(MigrationDropsRule if plan.slots.is_some() && entry.type_name() == simurgh_series::SERIES.row.name, {
-                let copy = simurgh_values::entry::Entry::copy_of(entry, entry.key(), 0);
-                command(out, copy.view(), usize::MAX);
-                return copy.free();
-            });
             command(out, entry, if plan.slots.is_some() { Knob::SnapshotBytes.or(STRING_PIECE) } else { usize::MAX })
         }
     }

@@ -8,11 +8,13 @@ mod families;
 mod rules;
 mod scripts;
 mod search;
+mod story;
 
 use crate::random::TestRandom;
 use crate::scope::{KeyKind, SketchKind, SwarmScope};
 use crate::{CommandGenerator, Dialect, RequestWords, words};
 use families::{FAMILIES, Family, Subject};
+pub use story::{StoryGenerator, StorySubject};
 
 /// Commands that no seed leaves out of their family, because the others would find nothing to work on.
 const ESSENTIAL: &[&str] = &[
@@ -172,20 +174,23 @@ impl SwarmGenerator {
     /// Whether a request that a rule made belongs to this seed's subset, and is cheap enough.
     fn takes(&mut self, request: &RequestWords) -> bool {
         let name = request[0].as_slice();
-        let is_fit = match name {
-            b"CONFIG" => false,
-            b"LCS" => self.has_lcs,
-            b"SETRANGE" | b"SETBIT" | b"BITFIELD" => !request.iter().any(|word| is_among(word, HUGE_OFFSETS)),
-            _ => true,
-        };
-        let is_large = request.iter().map(|word| word.len() + 8).sum::<usize>() >= LARGE_REQUEST;
-        is_fit && !self.omits(name) && (!is_large || self.has_large_requests && self.rules.random.one_in(3))
+        let is_fit = name != b"CONFIG" && (name != b"LCS" || self.has_lcs) && !has_huge_offset(request);
+        is_fit && !self.omits(name) && (!is_large(request) || self.has_large_requests && self.rules.random.one_in(3))
     }
 
     fn omits(&self, name: &[u8]) -> bool {
         let hash = name.iter().fold(self.seed, |hash, byte| TestRandom::new(hash ^ u64::from(*byte)).bits());
         hash % 8 < self.omitted_eighths && !is_among(name, ESSENTIAL) && !is_among(name, ESSENTIAL_TO_SKETCHES)
     }
+}
+
+fn has_huge_offset(request: &RequestWords) -> bool {
+    is_among(&request[0], &["SETRANGE", "SETBIT", "BITFIELD"])
+        && request.iter().any(|word| is_among(word, HUGE_OFFSETS))
+}
+
+fn is_large(request: &RequestWords) -> bool {
+    request.iter().map(|word| word.len() + 8).sum::<usize>() >= LARGE_REQUEST
 }
 
 /// Writes to indexes, their documents and dictionaries of suggestions. Nothing of that expires.
@@ -235,7 +240,7 @@ fn draw_scope(kinds: Vec<KeyKind>, random: &mut TestRandom) -> SwarmScope {
     // With a hash tag all keys lie in one shard.
     let prefix = if random.one_in(4) { "{swarm}:" } else { "swarm:" };
     SwarmScope {
-        prefix,
+        prefix: prefix.to_owned(),
         keys: (1..=kinds.len()).map(|number| format!("{prefix}{number}").into_bytes()).collect(),
         subject: kinds[0],
         kinds,

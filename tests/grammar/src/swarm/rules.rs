@@ -175,7 +175,7 @@ impl CommandGenerator {
 
     /// SORT with at most one GET, because more would multiply a list that is stored in its own place.
     pub(crate) fn swarm_sort(&mut self) -> RequestWords {
-        let prefix = self.scope().prefix;
+        let prefix = self.scope().prefix.clone();
         let patterns = [&format!("{prefix}*"), &format!("{prefix}*->f"), "#"];
         let stores = self.random.one_in(2);
         let name: &[u8] = if stores || self.random.one_in(2) { b"SORT" } else { b"SORT_RO" };

@@ -131,7 +131,7 @@ impl CommandGenerator {
     fn index_creation(&mut self) -> RequestWords {
         let command = self.random.pick(&["FT.CREATE", "FT.CREATE", "FT.CREATE", "FT._CREATEIFNX"]);
         let (name, kind) = (self.index_name(), if self.is_about_json() { "JSON" } else { "HASH" });
-        let prefix = [self.scope().prefix, self.random.pick(&["", "", "", "1"])].concat();
+        let prefix = self.scope().prefix.clone() + self.random.pick(&["", "", "", "1"]);
         let options = self.random.pick(INDEX_OPTIONS);
         let mut line = format!("{command} {name} ON {kind} PREFIX 1 {prefix} {options} SCHEMA");
         for (number, pair) in FIELDS.chunks(2).enumerate() {

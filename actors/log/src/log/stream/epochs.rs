@@ -6,7 +6,7 @@
 use super::{StreamHead, StreamState};
 use crate::log::Log;
 use simurgh_cluster::group::{EpochStart, GroupId, LogPlace};
-use simurgh_protocol::{planted, sometimes};
+use simurgh_protocol::sometimes;
 use simurgh_storage::lineage::{Lineage, ReplicationId};
 
 fn id_of(start: EpochStart) -> ReplicationId {
@@ -74,9 +74,5 @@ impl Log {
     pub(super) fn expect_epochs(&self, group: GroupId, ids: Vec<ReplicationId>) {
         let mut state = self.state();
         state.expect_epochs(group, ids.into_iter());
-        planted!(EpochAheadOfData, {
-            state.enter_epochs_before(u64::MAX);
-            state.note_mark(self);
-        });
     }
 }

@@ -5,7 +5,6 @@ use super::ancestry::Ancestry;
 use crate::log::Log;
 use crate::positions::promise::FsyncMode;
 use simurgh_cluster::group::{EpochStart, LogEnd, LogPlace};
-use simurgh_protocol::planted;
 use simurgh_storage::Effects;
 use simurgh_storage::lineage::{Lineage, ReplicationId};
 
@@ -95,7 +94,6 @@ impl Log {
     /// Compares this stream with that of a primary, which has `id` after `ancestry`. `None` if nothing needs to be dropped, or if
     /// this node lacks a part of what precedes the primary's next epoch.
     pub fn fork_from(&self, id: ReplicationId, ancestry: &Ancestry) -> Option<Fork> {
-        planted!(PartedLogKept, return None);
         let own = self.head().place()?;
         let (next_id, next) = first_epoch_after(own, ancestry.ids().chain([id]))?;
         let is_shared = |id: &ReplicationId| {

@@ -47,7 +47,6 @@ use simurgh_cluster::group::EpochStart;
 use simurgh_cluster::replication::StreamInsertions;
 use simurgh_kernel::random;
 use simurgh_protocol::command::Renames;
-use simurgh_protocol::planted;
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Effects;
 use simurgh_storage::aof::mark::StreamMark;
@@ -182,7 +181,6 @@ impl StreamState {
 
     /// Makes the next command name its database, for a reader that begins here.
     fn select_again(&mut self) {
-        planted!(NoSelectAfterCut, return);
         self.must_select = true;
     }
 
@@ -370,7 +368,6 @@ impl Log {
         }
         // DEBUG REPLICATE can send what no load would take.
         let before = state.before().filter(|_| record::changes_nothing(words[0]));
-        planted!(AnnotationInStream, state.push(b"#TS:1\r\n"));
         if let Some(database) = database.filter(|&database| !state.has_selected(database)) {
             state.select(database, &[]);
         }
@@ -394,7 +391,6 @@ impl Log {
     fn subscribe(&self, id: &ReplicationId, offset: u64, follows_ancestry: bool) -> Option<Subscription<'_>> {
         let mut state = self.state();
         let is_in_lineage = state.head.lineage.contains(id, offset);
-        planted!(EndlessSecondId | PartedLogKept, let is_in_lineage = state.head.lineage.contains(id, 0));
         let is_shared = is_in_lineage || (follows_ancestry && state.ancestry.contains(id, offset));
         let cursor = is_shared.then(|| state.subscribers.add(offset))??;
         state.is_id_unused = false;
@@ -412,7 +408,6 @@ impl Log {
     fn subscribe_at_cut(&self, allows_zero: bool) -> Subscription<'_> {
         let mut state = self.state();
         self.ensure_backlog(&mut state);
-        planted!(ZeroOffset, let allows_zero = true);
         if state.head.offset == 0 && !allows_zero && !state.is_relay {
             state.push_command(&[b"PING"]);
         }

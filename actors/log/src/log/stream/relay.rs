@@ -2,7 +2,6 @@
 
 use super::fresh_id;
 use crate::log::Log;
-use simurgh_protocol::planted;
 use simurgh_storage::Effects;
 use simurgh_storage::lineage::{Lineage, ReplicationId};
 
@@ -61,7 +60,6 @@ impl Log {
         let mut state = self.state();
         (state.is_relay, state.must_select) = (false, true);
         self.note_source(&mut state);
-        planted!(PromotionKeepsId, return);
         state.rename(fresh_id());
     }
 

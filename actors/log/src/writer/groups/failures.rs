@@ -13,7 +13,7 @@ use crate::positions::stage::{AofEvent, AofStage};
 use crate::writer::host::WriterReport;
 use simurgh_kernel::disk::{Failure, Sync};
 use simurgh_kernel::time;
-use simurgh_protocol::{planted, sometimes};
+use simurgh_protocol::sometimes;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
@@ -41,7 +41,6 @@ impl AofWriter {
                 }
                 Err(failure) => failure,
             };
-            planted!(WriteErrorIgnored if matches!(failure, Failure::Write(_)), break);
             self.log.note_unwritten(&group, self.sealer.position(), self.host.hasher());
             let is_retried = matches!(failure, Failure::Write(_));
             match &failure {
@@ -125,7 +124,6 @@ impl AofWriter {
     /// Abandons the file after a failed sync, or stops the node.
     pub(super) async fn sync_failed(&mut self, failure: &Failure) {
         let folder = self.host.folder();
-        planted!(SyncErrorIgnored, return);
         match failure {
             _ if !self.log.status().stage.has_file() => {
                 tracing::warn!(

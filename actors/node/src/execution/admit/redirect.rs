@@ -5,7 +5,7 @@
 use crate::client::session::Session;
 use simurgh_cluster::role::Role;
 use simurgh_protocol::command::{Command, CommandFlags};
-use simurgh_protocol::{Args, CommandError, planted};
+use simurgh_protocol::{Args, CommandError};
 use simurgh_script_registry::intent::declares_writes;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -29,7 +29,6 @@ pub(super) fn check_redirect(session: &Session, command: Command, args: &Args<'_
 
 /// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
 pub(super) fn awaits_failover(session: &Session, command: Command, args: &Args<'_>) -> bool {
-    planted!(EarlyRedirect, return false);
     belongs_on_primary(session, command, args) && session.node.store.replication().peers().role().is_failing_over()
 }
 

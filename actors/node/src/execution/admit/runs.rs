@@ -14,8 +14,8 @@ use crate::execution::admit::resident_reads::ResidentReads;
 use crate::execution::admit::routing::Router;
 use crate::execution::needs::may_be_long;
 use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::Command;
-use simurgh_protocol::{ShardSet, planted};
 use simurgh_store::shard::hold::ShardHold;
 
 /// Cases that matter to `admit` alone. With these, a request that is admitted still takes the short path.
@@ -84,7 +84,6 @@ impl<'a> RunAdmission<'_, 'a> {
         {
             permitted
         } else if ADMISSION_ONLY.contains(self.cases) {
-            planted!(ReadExpires, return &[]);
             self.admit_by_rules(held)
         } else {
             &[]

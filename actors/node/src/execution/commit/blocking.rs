@@ -213,7 +213,6 @@ impl Client {
         self.notice_trackers();
         if !has_shards {
             sometimes!(RetryOfWaiter);
-            planted!(ForgottenRetry, return false);
             self.node.owed_turns.owe(waiter);
             tell(&self.node, waiter.terms.client, ConnectionMessage::Retry);
             return false;
@@ -280,7 +279,6 @@ impl Client {
     pub fn accept_served(&mut self, served: ServedCommand, position: u64) {
         let Some(wait) = &self.pending.blocked else { return };
         let is_write = writes(&wait.waiter);
-        planted!(UnfinishedWaiter, let is_write = false);
         if let Some(count) = served.earlier_pushes {
             self.reply.take_earlier_pushes(&self.session, count);
         }
@@ -300,7 +298,6 @@ impl Client {
         self.answer_wait(served.nanos, |client, waiter| {
             client.reply.encoded(&served.reply);
             if served.succeeded && writes(waiter) {
-                planted!(UnfinishedWaiter, return);
                 client.session.note_write();
             }
         });

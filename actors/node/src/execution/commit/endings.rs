@@ -62,9 +62,7 @@ impl Client {
         let Some((held, own)) = held else { return };
         // Only a data command is known to change nothing but the shards of its own keys.
         let is_data = matches!(found, Lookup::Found(Command::Data(_)));
-        let may_change_expiry = !is_data;
-        planted!(StalePause, let may_change_expiry = false);
-        if may_change_expiry {
+        if !is_data {
             self.choose_expiry();
         }
         self.commit_request(held, is_data.then_some(own));
@@ -74,9 +72,7 @@ impl Client {
     #[inline]
     pub(crate) fn end_hold(&mut self, held: &mut ShardHold<'_>) {
         // A request that goes on in another hold, such as a walk, may have expired a key that a command waits for.
-        let has_ready_keys = !self.effects.ready.is_empty();
-        planted!(ReadyKeysLeft, let has_ready_keys = false);
-        if has_ready_keys {
+        if !self.effects.ready.is_empty() {
             self.commit_request(held, None);
         }
         self.commit(held);
@@ -125,6 +121,5 @@ pub(super) fn assert_committed(effects: &Effects) {
     debug_assert!(!effects.has_news(), "events or invalidations are left over");
     debug_assert!(effects.block.is_none() && !effects.has_unusual_reply, "a command's outcome is left over");
     debug_assert!(effects.view.is_none(), "a view is left over");
-    planted!(ReadyKeysLeft, return);
     debug_assert!(effects.ready.is_empty(), "ready keys are left over");
 }

@@ -25,12 +25,14 @@ use crate::execution::commit::flush::await_saved_flush;
 use crate::node::Node;
 use crate::observers::pubsub::Publisher;
 use crate::observers::{Author, Heard, NO_CLIENT};
+use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_kernel::time;
 use simurgh_log::{Embargo, Promise};
 use simurgh_protocol::command::{Categories, Command, Origin};
 use simurgh_protocol::{ShardSet, planted, sometimes};
 use simurgh_storage::{Effects, Shards};
 use simurgh_store::configuration::ActiveSettings;
+use simurgh_store::facts::Recorded;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::shard::context::Committer;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
@@ -54,6 +56,7 @@ impl Node {
         if !effects.has_records() {
             return None;
         }
+        report_fact(|| Recorded(effects.runs().flat_map(|(_, records)| records).copied().collect()));
         let position = self.store.log().append(core, effects, now_ms);
         if self.store.replication().is_replica() {
             self.note_local_writes(effects, shards);
@@ -233,9 +236,6 @@ impl Client {
         let mut needed = 0;
         if change.is_some() || (promise.is_some() && !is_keyless) {
             let seen = change.unwrap_or_else(|| HeldShards(held).last_position());
-            planted!(FirstShardOnly if change.is_none(), let seen = {
-                held.set().iter().next().map_or(0, |first| held.get(first).log_position)
-            });
             planted!(UnheldRead if change.is_none(), let seen = 0);
             needed = seen.max(self.hold.waits_for);
             if let Some(walking) = &mut self.pending.walking {
@@ -267,7 +267,6 @@ impl Client {
             planted!(LatePromise if self.session.transaction.is_none(), self.session.durability.end_next());
         }
         if !self.outbox.served.is_empty() {
-            planted!(HastyServing, let needed = 0);
             deliver_served(&self.node, &mut self.outbox, needed);
         }
         self.reply.pushes.settle(&self.session, Some(held));

@@ -15,8 +15,8 @@ use crate::execution::admit::user_limits::{meter, narrow_reply};
 use crate::execution::execute::long_command::execute_in_fiber;
 use crate::execution::handler::{HandlerCall, Outcome};
 use simurgh_kernel::time;
+use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits};
-use simurgh_protocol::{Args, planted};
 use simurgh_storage::Shards;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -52,13 +52,6 @@ impl Client {
             self.dispatch(command, args, shards)
         };
         outer_end.into_iter().for_each(|end| self.reply.give_up_at(end));
-        planted!(ReadExpires, {
-            let is_pfcount = command == Command::Data(simurgh_protocol::command::DataCommand::Pfcount);
-            if is_pfcount && !self.session.rules.is_relayed && self.node.store.log().stream().is_relay {
-                let (database, name) = (self.session.database, args.at(1).into());
-                self.node.note_local_key(simurgh_store::shard::local_expiries::LocalKey { database, name }, shards);
-            }
-        });
         if self.script.attempt.is_abandoned() || self.runs_again() {
             if self.effects.lacking.is_some() {
                 assert!(self.session.exec_length.is_none(), "EXEC holds all that it needs");

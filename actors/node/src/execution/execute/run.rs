@@ -11,6 +11,7 @@ use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_storage::{Context, Shards, effort};
+use simurgh_store::facts::Executed;
 
 /// A slower command ends the run, so that the latency monitor sees it and the next command gets a fresh time.
 const UNNOTICED_NS: u64 = 100_000;
@@ -96,6 +97,7 @@ impl<'a, S: Source<'a>> Run<S> {
                 }
                 sim_hooks::take_time(|| effort::steps(command, cx, &args));
                 let succeeded = simurgh_storage::execute(command, cx, &args, Some(raw));
+                Executed::report(command, cx, &args, reply_start);
                 let ticks = time::ticks();
                 let nanos = time::ticks_to_ns(self.ticks, ticks);
                 let is_small = (raw.len() as u64) < self.large_request && cx.reply.len() < self.reply_end;

@@ -15,7 +15,7 @@ use crate::registry::shared::ClientShared;
 use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::queued_lock::Detached;
 use simurgh_kernel::{core, sim_hooks, time};
-use simurgh_protocol::{ShardSet, planted};
+use simurgh_protocol::ShardSet;
 use simurgh_script_registry::running::LongScript;
 use simurgh_store::shard::hold::{ShardHold, ShardJob};
 use std::sync::Arc;
@@ -83,9 +83,7 @@ async fn go_on(
                 place = None;
                 turn_away(&node, &script);
             }
-            let stays_suspended = node.store.shutdown().is_asked() && script.has_written();
-            planted!(HalfAtShutdown, let stays_suspended = false);
-            if stays_suspended {
+            if node.store.shutdown().is_asked() && script.has_written() {
                 // Half a script must not be seen or logged, so it stays suspended until the node exits.
                 node.store.shutdown().leave_script_suspended();
                 turn_away(&node, &script);

@@ -10,7 +10,7 @@ use crate::execution::eviction::room_after_wait;
 use crate::execution::hold::batch::run_with;
 use simurgh_kernel::{blocking, core, random, sim_hooks, time};
 use simurgh_protocol::command::{CommandFlags, Lookup};
-use simurgh_protocol::{planted, sometimes};
+use simurgh_protocol::sometimes;
 use simurgh_store::shard::hold::{ShardHold, ShardJob};
 use std::cell::Cell;
 
@@ -42,7 +42,6 @@ fn spend(nanos: u64) {
 impl ShardJob for Client {
     fn run_queued(self: Box<Self>, held: &mut ShardHold<'_>) {
         self.node.stats.queued_at_shard.add(1);
-        planted!(LostWakeUp if self.node.stats.queued_at_shard.get().is_multiple_of(16), return);
         if has_allowance() { run_here(self, held) } else { send_home(self, held) }
     }
 

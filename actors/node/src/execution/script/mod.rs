@@ -13,7 +13,7 @@ use crate::client::state::{Lack, ScriptAttempt, ScriptRules};
 use crate::execution::script::host::ScriptHost;
 use crate::execution::script::reach::{awaits_indexes, may_roam};
 use crate::execution::script::watchdog::ScriptWatchdog;
-use simurgh_protocol::{CommandError, ShardSet, planted};
+use simurgh_protocol::{CommandError, ShardSet};
 use simurgh_script_registry::running::FunctionCall;
 use simurgh_script_registry::{Engines, with_engine};
 use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
@@ -59,7 +59,6 @@ fn run_script(
     let database = client.session.database;
     let outer_rules = std::mem::replace(&mut client.session.rules, Rules::SCRIPT);
     let is_one = !outer_rules.is_nested;
-    planted!(SplitScript, let is_one = false);
     if is_one {
         client.effects.begin_transaction();
     }

@@ -9,7 +9,7 @@ use crate::client::state::{ScriptAttempt, ScriptRules};
 use crate::client::wait::uninterrupted;
 use crate::execution::script::host::ScriptHost;
 use simurgh_kernel::fiber;
-use simurgh_protocol::{ShardSet, planted, sometimes};
+use simurgh_protocol::{ShardSet, sometimes};
 use simurgh_scripting::{CallError, Callable, KeyReach};
 
 const CANNOT_WAIT: &str = "ERR a key that the script has not declared is in use, and the script cannot wait for it";
@@ -54,9 +54,7 @@ impl ScriptHost<'_> {
     #[cold]
     pub(super) fn reach(&mut self, lacking: ShardSet) -> Result<(), CallError> {
         if !self.shards.try_take(lacking) {
-            let can_restart = !self.has_acted;
-            planted!(RepeatedScript, let can_restart = true);
-            if can_restart {
+            if !self.has_acted {
                 sometimes!(ScriptAgain);
                 self.restarts = true;
                 return Err(CallError::Ends);

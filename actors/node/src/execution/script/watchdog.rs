@@ -5,7 +5,7 @@ use crate::client::state::NodeHandle;
 use crate::execution::execute::suspension::note_wait;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{fiber, time};
-use simurgh_protocol::{ShardSet, planted, sometimes};
+use simurgh_protocol::{ShardSet, sometimes};
 use simurgh_script_registry::running::{FunctionCall, LongScript, ScriptFate};
 use simurgh_scripting::Watchdog;
 use std::cell::{Cell, OnceCell};
@@ -122,10 +122,8 @@ impl Watchdog for ScriptWatchdog {
     fn is_killed(&self) -> bool {
         let script = self.take_turns();
         // A node that stops waits for no script. One that has changed data is left suspended instead (`hold/fibers.rs`).
-        let is_killed = script.is_killed.load(Ordering::Acquire)
-            || (self.node.store.shutdown().is_asked() && script.decide(ScriptFate::Killed));
-        planted!(HalfAtShutdown if self.node.store.shutdown().is_asked(), return true);
-        is_killed
+        script.is_killed.load(Ordering::Acquire)
+            || (self.node.store.shutdown().is_asked() && script.decide(ScriptFate::Killed))
     }
 
     fn clock_seconds(&self) -> f64 {

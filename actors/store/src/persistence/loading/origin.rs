@@ -5,7 +5,6 @@
 
 use simurgh_log::{StreamStart, fresh_id};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::planted;
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::aof::mark::{SealedMark, StreamMark};
 use simurgh_storage::lineage::{Lineage, ReplicationId};
@@ -81,7 +80,6 @@ impl StreamOrigin {
         let SealedMark { mark, position: marked, backlog, .. } =
             known.filter(|known| is_ours && known.position <= position).unwrap_or_default();
         if let Some(id) = mark.id().filter(|_| marked == position && !self.has_unmarked_records) {
-            planted!(ReusedId, return StreamStart { lineage: Lineage::after(id, id, mark.offset), mark, backlog });
             return StreamStart { lineage: Lineage::after(fresh_id(), id, mark.offset), mark, backlog };
         }
         let offset_at = |position: u64| mark.offset.saturating_add(position).saturating_sub(marked);

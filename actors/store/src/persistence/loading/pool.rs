@@ -196,7 +196,6 @@ impl WorkerPool {
         offset: u64,
         path: &Arc<str>,
     ) -> Result<(), RecoveryError> {
-        planted!(ImmortalFields if args.is(0, "HPEXPIREAT"), return Ok(()));
         let placement = place(Command::Data(command), args, &self.context.layout);
         let (first_hash, shards) = (placement.first_hash(), placement.shards());
         let index = shards.iter().next().unwrap_or(0) % self.queues.len();
@@ -226,16 +225,6 @@ impl WorkerPool {
             let start = batch.bytes.len() as u32;
             batch.ranges.push(Range { start, length: word.len() as u32 });
             batch.bytes.extend_from_slice(word);
-            planted!(RelativeTimeToLive, {
-                if let [.., option, time] = &mut batch.ranges[first..]
-                    && batch.bytes[option.start as usize..start as usize].eq_ignore_ascii_case(b"PXAT")
-                    && let Ok(at_ms) = String::from_utf8_lossy(word).parse::<i64>()
-                {
-                    let later = (at_ms + 1000).to_string();
-                    time.length = later.len() as u32;
-                    batch.bytes.splice(start as usize.., later.bytes());
-                }
-            });
         }
         planted!(ForgottenTimeToLive, {
             for time in args.from(0).skip_while(|word| !word.eq_ignore_ascii_case(b"PXAT")).skip(1) {

@@ -6,7 +6,6 @@ use crate::persistence::loading::{PIECE, RecoveryError, disk_error};
 use crate::persistence::recovery::{append_all, copy_file};
 use jiff::Timestamp;
 use simurgh_kernel::disk::Disk;
-use simurgh_protocol::planted;
 use simurgh_storage::aof::check::{AofCheck, AofReport, AofVerdict};
 use simurgh_storage::aof::manifest::{LineFault, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::PrecedingFile;
@@ -117,9 +116,7 @@ pub async fn copy_log(
         until = Some(CopyPlan::make(source, manifest, root, until).await?.last_flush()?);
     }
     let plan = CopyPlan::make(source, manifest, root, until).await?;
-    let checked = plan.check(until);
-    planted!(LateRestore, let checked = Ok(()));
-    checked?;
+    plan.check(until)?;
     if let Some(Until::Second(wanted_s)) = until {
         plan.check_clock(source, manifest, wanted_s).await?;
     }

@@ -9,7 +9,6 @@ use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::planted;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::rdb::write::{RdbOrigin, Replicated};
 use simurgh_storage::snapshot::{RdbDialect, SnapshotFile, SnapshotHeader, SnapshotPiece};
@@ -144,7 +143,6 @@ fn write_header(handles: &SnapshotHandles, begun: &PendingSnapshot, out: &mut Ve
     origin.is_aof_base = begun.active.job == SnapshotJob::Rewrite;
     let head = &begun.stream;
     let database = head.database;
-    planted!(NoSelectAfterCut, let database = 0);
     // Otherwise the offset may not count every change, and two snapshots at one offset may have different data.
     let is_counted = begun.is_replicated || begun.position.is_some() || begun.active.job == SnapshotJob::FullSync;
     let database = is_counted.then_some(database);

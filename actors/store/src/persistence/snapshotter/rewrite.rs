@@ -26,7 +26,7 @@ use simurgh_cluster::group::stall_ms;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
 use simurgh_log::{AofEvent, AofStage, LogEvent, NextIncrement, Promise, StreamEvent, Wish};
-use simurgh_protocol::{planted, sometimes};
+use simurgh_protocol::sometimes;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::snapshot::SnapshotFormat;
 use std::sync::atomic::Ordering;
@@ -156,7 +156,6 @@ async fn rebase(
     replace(&mut manifest, base, switched.as_ref())
         .ok_or_else(|| failed(&place.prefix, "a manifest cannot hold this name; change appendfilename"))?;
     if let Some(checkpoint) = checkpoint {
-        planted!(IncrementsDroppedEarly, install_manifest(handles.folder.disk.as_ref(), place, &manifest).await);
         checkpoint.store_batch(&manifest, begun).await?;
     }
     // The first increment keeps its temporary name until its base is stored. After a crash, `rebuild-manifest` would otherwise

@@ -10,7 +10,7 @@ use crate::persistence::loading::LoadedData;
 use crate::shard::{AllShards, ShardMessage};
 use simurgh_kernel::disk::Disk;
 use simurgh_log::{AofStage, StreamEvent, StreamHead};
-use simurgh_protocol::{SlotSet, planted};
+use simurgh_protocol::SlotSet;
 use simurgh_storage::Shard;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::rdb::write::RdbWriter;
@@ -81,9 +81,7 @@ impl Store {
         id: ReplicationId,
         offset: u64,
     ) {
-        let needs_new_base = self.log.status().stage != AofStage::Off;
-        planted!(StaleFile | GapAfterSnapshot, let needs_new_base = false);
-        if needs_new_base {
+        if self.log.status().stage != AofStage::Off {
             self.renew_base(held);
         }
         self.log.tell_stream(StreamEvent::Replaced { id, offset, database: loaded.origin.database });
