@@ -69,8 +69,6 @@ pub struct Quorum {
     /// The end of the epoch's first record. Nothing is committed before that record is: an election prefers the later epoch,
     /// so a write of an earlier one is not safe merely because a majority has it.
     first_offset: u64,
-    #[allow(dead_code, reason = "only a planted mistake reads it")]
-    first_position: u64,
     own_position: u64,
     committed_offset: Option<u64>,
     committed_position: Option<u64>,
@@ -87,7 +85,6 @@ impl Quorum {
             checkpoints,
             is_unanimous: false,
             first_offset: offset,
-            first_position: position,
             own_position: 0,
             committed_offset: None,
             committed_position: None,

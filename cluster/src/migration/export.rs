@@ -66,7 +66,6 @@ pub enum ExportEvent {
 pub struct ExportMachine {
     step: ExportStep,
     rounds: u32,
-    #[allow(dead_code, reason = "only a planted mistake reads it")]
     marked_offset: u64,
     behind_bytes_max: u64,
 }

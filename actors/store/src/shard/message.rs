@@ -100,8 +100,8 @@ pub enum ShardMessage<'m, 'a> {
     // To all shards at one moment, by `AllShards::send`.
     /// Fix the present contents as those of a snapshot.
     Cut(&'m Arc<SnapshotPlan>, &'m mut SnapshotCut),
-    /// The same for a checkpoint. It takes the space of each database at the last one, and gives those of now.
-    CutCheckpoint(&'m BTreeMap<usize, u64>, &'m mut BTreeMap<usize, Arc<Space>>),
+    /// The same for a checkpoint. It gives the space of each database.
+    CutCheckpoint(&'m mut BTreeMap<usize, Arc<Space>>),
     /// Become these shards, at a start.
     Load(Vec<Shard>),
     /// Remove what has expired while the node was down, and count the keys.
@@ -196,7 +196,7 @@ impl ShardMessage<'_, '_> {
             Self::ListDocuments(walk, listed) => **listed = walk.list(shard),
             Self::ReadDocuments(read) => read.step(cx, shard),
             Self::Cut(plan, cut) => **cut = SnapshotCut::make(&cx.layout, shards, plan),
-            Self::CutCheckpoint(former, spaces) => **spaces = simurgh_storage::cold::cut(shards, &cx.layout, former),
+            Self::CutCheckpoint(spaces) => **spaces = simurgh_storage::cold::cut(shards, &cx.layout),
             Self::Load(loaded) => contents::load(cx, shards, std::mem::take(loaded)),
             Self::ExpireLoaded(count) => **count = expiry::remove_loaded(cx, shards),
             Self::Replace(loaded) => contents::replace(cx, shards, loaded),

@@ -201,10 +201,7 @@ impl Database {
 }
 
 /// Freezes the changed keys of all shards, which are held. Returns the space of each database that has one.
-///
-/// `former` are the spaces of the last checkpoint.
-#[allow(unused_variables, reason = "only a planted mistake uses `former`")]
-pub fn cut(shards: &mut dyn Shards, layout: &Layout, former: &BTreeMap<usize, u64>) -> BTreeMap<usize, Arc<Space>> {
+pub fn cut(shards: &mut dyn Shards, layout: &Layout) -> BTreeMap<usize, Arc<Space>> {
     let Some(tier) = &layout.tier else { return BTreeMap::new() };
     let mut used: BTreeMap<usize, Option<Arc<Space>>> = BTreeMap::new();
     for index in 0..layout.shards {

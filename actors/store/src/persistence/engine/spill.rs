@@ -10,7 +10,6 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::StoredRuns;
 use simurgh_storage::paged::UnsortedRecords;
 use simurgh_storage::{Shard, cold};
-use std::collections::BTreeMap;
 
 const BYTES_MIN: usize = 1 << 20;
 const BYTES_MAX: usize = 64 << 20;
@@ -30,7 +29,7 @@ pub(crate) fn whole_bytes_max(config: &Config) -> Option<usize> {
 /// Stores all keys of shards that no client sees yet. With `maxmemory` it drops them too.
 pub(crate) async fn spill(store: &Store, engine: &StorageEngine, shards: &mut Vec<Shard>) -> Result<(), Error> {
     shards.iter_mut().for_each(Shard::page_changed_keys);
-    cold::cut(shards, &store.layout, &BTreeMap::new());
+    cold::cut(shards, &store.layout);
     let mut changes = Vec::new();
     for shard in shards.iter_mut() {
         while !shard.collect_changes(usize::MAX, &mut changes) {}

@@ -59,9 +59,8 @@ impl StorageEngine {
         if handles.folder.snapshots.status().checkpoint.is_some() {
             return None;
         }
-        let former = self.root().map(|root| root.spaces.clone()).unwrap_or_default();
         let mut spaces = BTreeMap::new();
-        all.send(ShardMessage::CutCheckpoint(&former, &mut spaces));
+        all.send(ShardMessage::CutCheckpoint(&mut spaces));
         // Only its flag for a cancellation is used.
         let plan = Arc::new(SnapshotPlan::new(SnapshotFormat::Rdb, None, false, &handles.shards.layout().hasher));
         let keys_total = self.tier.backlog().keys;
