@@ -142,6 +142,17 @@ fn a_large_stream_keeps_what_no_record_tells() {
 }
 
 #[test]
+fn a_stream_with_unused_producers_stays_readable_when_it_is_dropped_twice() {
+    let (_server, mut client) = start_engine(&[]);
+    ask_ok(&mut client, "XADD events 1-1 n 1");
+    ask_ok(&mut client, "XCFGSET events IDMP-MAXSIZE 100");
+    for _ in 0..3 {
+        cool(&mut client);
+        assert_eq!(ask(&mut client, "XLEN events"), "1");
+    }
+}
+
+#[test]
 fn the_replies_of_a_string_in_pages_share_one_copy_until_it_changes() {
     let (server, mut client) = start_engine(&[]);
     let text = "x".repeat(8_000_000);

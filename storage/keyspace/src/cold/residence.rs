@@ -6,7 +6,7 @@
 use super::changes::Before;
 use super::outdated::{OUTDATED, outdated};
 use super::stub::lost_parts;
-use super::values::{Value, head_of_stub};
+use super::values::{Value, facts_of, head_of_stub};
 use super::{ColdKeys, LargeValue, Stub, Tier};
 use crate::database::Database;
 use crate::key_sizes::is_bin;
@@ -23,6 +23,7 @@ use simurgh_values::entry::{Entry, EntryRef};
 use simurgh_values::paged::PageTree;
 use simurgh_values::paged_string::PagedString;
 use simurgh_values::primitives::key_hash::{Key, SLOTS};
+use std::mem::discriminant;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -411,6 +412,11 @@ impl Database {
         }
         cold.has_stubs |= Stub::of(entry.view()).is_some();
         cold.note_pages(entry.view());
+        // A load forgets a stream's unused producers. Dropped as it is, the key would be counted otherwise than its head says.
+        let inner_expiries = [facts_of(entry.view()), found.facts].map(|facts| discriminant(&facts.inner_expiry));
+        if inner_expiries[0] != inner_expiries[1] && Stub::of(entry.view()).is_none() {
+            cold.note_change(key.hash, entry.view());
+        }
         if found.is_outdated {
             cold.note_outdated(key.bytes);
         }
