@@ -76,9 +76,14 @@ impl Executed {
     }
 }
 
-/// A node appends these records to its stream at once.
+/// A node has appended some records to its stream at once.
 #[derive(Clone, Debug)]
-pub struct Recorded(pub Vec<u8>);
+pub struct Recorded {
+    /// The records, without their SELECT.
+    pub records: Vec<u8>,
+    /// Their end in the append-only file.
+    pub position: u64,
+}
 
 /// A node is about to commit a change that no client has asked for, such as an expiry or an eviction.
 #[derive(Clone, Debug)]

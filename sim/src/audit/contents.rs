@@ -198,6 +198,11 @@ impl Contents {
         Self { places: places.collect(), ..Self::default() }
     }
 
+    /// Whether any key or field has expired at this time.
+    pub fn has_expired(&self, now_ms: i64) -> bool {
+        self.places.values().any(|held| !held.is_live(Some(now_ms)))
+    }
+
     /// Whether the definition of an index or a library has this text.
     pub fn defines(&self, text: &str) -> bool {
         self.catalog.iter().any(|definition| definition.contains(text))

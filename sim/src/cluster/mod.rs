@@ -18,6 +18,8 @@ mod mishaps;
 mod moves;
 mod tags;
 
+use std::sync::Arc;
+
 use simurgh_kernel::sim_hooks;
 
 use crate::director::direct;
@@ -26,11 +28,17 @@ use crate::world::SimWorld;
 use invariants::SlotInvariants;
 pub use mishaps::run_mishaps;
 use moves::ClusterSteps;
-use tags::SimCluster;
+pub(crate) use tags::SimCluster;
 
 /// Runs the steps until they end or something is found, then tells the workloads to end.
 pub async fn run(world: SimWorld) {
-    let cluster = SimCluster::new(SimGroup::draw(&world));
+    let cluster = watch(SimGroup::draw(&world));
+    direct(world, ClusterSteps::new(cluster)).await;
+}
+
+/// Judges the invariants of the groups and of their slots from now on.
+pub(crate) fn watch(nodes: Arc<SimGroup>) -> Arc<SimCluster> {
+    let cluster = SimCluster::new(nodes);
     let mut of_groups = Invariants::new(cluster.nodes.clone());
     let mut of_slots = SlotInvariants::new(cluster.clone());
     let nodes = cluster.nodes.clone();
@@ -40,5 +48,5 @@ pub async fn run(world: SimWorld) {
             of_slots.judge(fact);
         }
     });
-    direct(world, ClusterSteps::new(cluster)).await;
+    cluster
 }

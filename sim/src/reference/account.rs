@@ -21,8 +21,29 @@ use crate::tally;
 use crate::verdict::{Verdict, require};
 use crate::world::SimWorld;
 
-/// A waiting command may have to come back for its shards, so it may miss a value that was there only for so long.
-const SERVING_MS_MAX: i64 = 15;
+/// What may keep a request waiting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Weather {
+    /// Nothing.
+    Calm,
+    /// An event that pauses writes for a moment.
+    Eventful,
+    /// A fault.
+    Stormy,
+}
+
+impl Weather {
+    /// A waiting command may miss a value that was there only for so long.
+    fn serving_ms_max(self) -> Option<i64> {
+        match self {
+            // It may have to come back for its shards.
+            Self::Calm => Some(15),
+            // The value may also have come to a node whose clock differs.
+            Self::Eventful => Some(300),
+            Self::Stormy => None,
+        }
+    }
+}
 
 /// How much a node has promised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,6 +73,8 @@ struct State {
     /// False in the middle of a transaction or script.
     is_whole: bool,
     since_ms: i64,
+    /// The end of its record in a primary's log.
+    recorded: Option<(Tenure, u64)>,
 }
 
 enum Fate {
@@ -89,6 +112,7 @@ pub struct Account {
     tenure: Option<Tenure>,
     /// Its keys were copied or loaded since its first command.
     has_moved: bool,
+    is_dumped: bool,
     opened_ns: u64,
     /// When its keys were last seen to be in the latest state.
     seen_ns: u64,
@@ -105,7 +129,13 @@ impl Account {
             prefix: prefix.to_owned(),
             keyspace: PlainKeyspace::after([]),
             calls: Vec::new(),
-            states: vec![State { calls: 0, contents: Contents::default(), is_whole: true, since_ms: 0 }],
+            states: vec![State {
+                calls: 0,
+                contents: Contents::default(),
+                is_whole: true,
+                since_ms: 0,
+                recorded: None,
+            }],
             undone: Vec::new(),
             sent: Vec::new(),
             promised: [0; _],
@@ -113,6 +143,7 @@ impl Account {
             running: None,
             tenure: None,
             has_moved: false,
+            is_dumped: false,
             opened_ns: time::monotonic_ns(),
             seen_ns: time::monotonic_ns(),
             is_void: false,
@@ -162,8 +193,7 @@ impl Account {
 
     /// Whether the node must be in the latest state. Another primary must, if that state was acknowledged and no loss was permitted.
     fn follows(&mut self, node: usize) -> bool {
-        // MIGRATE sends the time that a key has left, as in Redis.
-        self.is_void |= self.world.has_open_slot_since(self.opened_ns);
+        self.is_void |= self.may_have_changed_on_way();
         let tenure = Tenure::of(&self.world, node, self.prefix.as_bytes());
         if self.is_void || tenure.is_none() || tenure == self.tenure {
             return !self.is_void && tenure.is_some();
@@ -223,6 +253,9 @@ impl Account {
 
     /// A node has run a command on the story's keys.
     pub(super) fn run(&mut self, node: usize, executed: &Executed) -> Verdict {
+        if executed.words[0].eq_ignore_ascii_case(b"RESTORE-ASKING") && self.is_dumped {
+            return Ok(());
+        }
         let ticket = self.ticket_of(executed);
         let unit = ticket.map(|ticket| self.sent[ticket].unit.clone()).filter(|unit| unit.len() > 1);
         self.running = unit.map(|unit| (unit.start, self.running == Some((unit.start, true))));
@@ -237,8 +270,10 @@ impl Account {
         require(!(is_replica && writes), || {
             format!("P1: node {node} is a replica, and runs {request} on `{}1`", self.prefix)
         })?;
+        // A frozen primary runs what it had received, although the story has gone on elsewhere.
+        self.is_void |= copied.is_none() && self.owner() != Some(node) && !self.is_held_by(node);
         self.is_void |= copied.is_none() && !(executed.is_recorded && self.follows(node));
-        self.is_void |= call_of(executed).depends_on_encoding(|| self.rehearsal());
+        self.is_void |= call_of(executed).depends_on_encoding(&mut self.keyspace);
         // An inexact trim of a stream stops between two blocks, and each copy has cut its own.
         self.is_void |= self.has_moved && executed.words.iter().any(|word| word == b"~");
         let got = executed.reply.as_deref().map(whole_reply);
@@ -274,18 +309,37 @@ impl Account {
         Ok(())
     }
 
-    /// Whether the latest change belongs to a transaction or script whose client has no reply yet.
-    pub(super) fn is_in_unit(&self) -> bool {
-        self.running.is_some()
+    /// The node has recorded an atom that ends at `log_position` or before.
+    ///
+    /// P7: a transaction or script is one atom of the stream, so that no copy can end in its middle.
+    pub(super) fn record_atom(&mut self, node: usize, log_position: u64) -> Verdict {
+        let Some(tenure) = self.tenure.filter(|_| self.is_held_by(node)) else { return Ok(()) };
+        let unrecorded = self.states[1..].iter_mut().rev().take_while(|state| state.recorded.is_none());
+        unrecorded.for_each(|state| state.recorded = Some((tenure, log_position)));
+        let is_second = self.running.as_mut().is_some_and(|(_, has_atom)| std::mem::replace(has_atom, true));
+        require(!is_second || self.is_dumped, || {
+            format!("P7: a transaction or script on `{}1` is recorded in parts", self.prefix)
+        })
     }
 
-    /// P7: a transaction or script is one atom of the stream, so that no copy can end in its middle.
-    pub(super) fn record_atom(&mut self, node: usize) -> Verdict {
-        if !self.is_held_by(node) {
-            return Ok(());
-        }
-        let is_second = self.running.as_mut().is_some_and(|(_, has_atom)| std::mem::replace(has_atom, true));
-        require(!is_second, || format!("P7: a transaction or script on `{}1` is recorded in parts", self.prefix))
+    /// Where the log of this node has the change that has led to a position.
+    pub fn log_position(&self, node: usize, position: usize) -> Option<u64> {
+        let (tenure, log_position) = self.states.get(position)?.recorded?;
+        (Some(tenure) == Tenure::of(&self.world, node, self.prefix.as_bytes()) && !self.is_void).then_some(log_position)
+    }
+
+    /// Its keys are about to move by MIGRATE.
+    pub fn expect_dumps(&mut self) {
+        self.is_dumped = true;
+    }
+
+    /// MIGRATE sends the time that a key has left, and no rule of a series, as in Redis.
+    fn may_have_changed_on_way(&self) -> bool {
+        let is_fragile = || {
+            self.states.iter().any(|state| state.contents.has_expired(i64::MAX))
+                || self.calls.iter().any(|call| call.words[0] == b"TS.CREATERULE")
+        };
+        self.world.has_open_slot_since(self.opened_ns) || (self.is_dumped && is_fragile())
     }
 
     /// Runs a call. Of a random one, the node's choice counts.
@@ -309,7 +363,7 @@ impl Account {
         let latest = self.states.last_mut().expect("the first state stays");
         let is_new = latest.contents.difference(&contents, None).is_some();
         if is_new {
-            self.states.push(State { calls: self.calls.len(), contents, is_whole, since_ms: now_ms });
+            self.states.push(State { calls: self.calls.len(), contents, is_whole, since_ms: now_ms, recorded: None });
         } else {
             (latest.calls, latest.contents) = (self.calls.len(), contents);
             latest.is_whole |= is_whole;
@@ -395,8 +449,8 @@ impl Account {
 
     /// P1: a client gets the reply of the reference. Returns the position of a change that the reply acknowledges.
     ///
-    /// Without `got`, the command was part of a script or of a refused transaction. `is_calm` says that nothing keeps a waiting command.
-    pub fn answer(&mut self, ticket: Ticket, got: Option<&Value>, is_calm: bool) -> Result<Option<usize>, String> {
+    /// Without `got`, the command was part of a script or of a refused transaction.
+    pub fn answer(&mut self, ticket: Ticket, got: Option<&Value>, weather: Weather) -> Result<Option<usize>, String> {
         let fate = std::mem::replace(&mut self.sent[ticket].fate, Fate::Answered);
         let words = &self.sent[ticket].words;
         let name = || format!("{} on `{}`", request::text(words), request::keys_of(words)[0].escape_ascii());
@@ -411,8 +465,11 @@ impl Account {
                 Err(format!("P1: the client of {} gets {got:?}, and the reference has {reply:?}", name()))
             }
             (Fate::Ran { position, has_changed, .. }, _) => Ok(has_changed.then_some(position)),
-            (Fate::Waits { call, position, deadline_ms }, Some(Value::Null)) if is_calm => {
-                let missed = self.chance_of(&call, position, deadline_ms.unwrap_or(i64::MAX));
+            (Fate::Waits { call, position, deadline_ms }, Some(Value::Null))
+                if self.calls.iter().all(Call::concerns_waiters) =>
+            {
+                let deadline_ms = deadline_ms.unwrap_or(i64::MAX);
+                let missed = weather.serving_ms_max().and_then(|ms| self.chance_of(&call, position, deadline_ms, ms));
                 missed.map_or(Ok(None), |reply| Err(format!("P6: {} times out, but could have had {reply:?}", name())))
             }
             (Fate::Unrun, Some(got))
@@ -425,11 +482,11 @@ impl Account {
     }
 
     /// The reply that a command which has waited from `position` on would have got in some state that lasted.
-    fn chance_of(&self, call: &Call, position: usize, deadline_ms: i64) -> Option<Value> {
+    fn chance_of(&self, call: &Call, position: usize, deadline_ms: i64, lasted_ms: i64) -> Option<Value> {
         (position + 1..self.states.len()).find_map(|position| {
             let state = &self.states[position];
             let end_ms = self.states.get(position + 1).map_or(deadline_ms, |next| next.since_ms.min(deadline_ms));
-            let now_ms = Some(state.since_ms + SERVING_MS_MAX).filter(|now_ms| state.is_whole && *now_ms < end_ms)?;
+            let now_ms = Some(state.since_ms + lasted_ms).filter(|now_ms| state.is_whole && *now_ms < end_ms)?;
             match PlainKeyspace::after(&self.calls[..state.calls]).run(&Call { now_ms, ..call.clone() }) {
                 Outcome::Answered { reply, .. } if !matches!(reply, Value::Error(_) | Value::Null) => Some(reply),
                 _ => None,
@@ -440,7 +497,7 @@ impl Account {
     /// P2, P3: a copy has the keys as they were at one position from `floor` on. Without a floor they may also be in a state that was
     /// undone. Returns that position, if it is known.
     pub fn locate(&self, name: &str, copy: &Contents, floor: Option<usize>) -> Result<Option<usize>, String> {
-        if self.is_void || self.world.has_open_slot_since(self.opened_ns) {
+        if self.is_void || self.may_have_changed_on_way() {
             return Ok(None);
         }
         let own = copy.of_prefix(self.prefix.as_bytes());

@@ -65,10 +65,8 @@ pub fn watch(world: &SimWorld) {
             note_executed(&world, node, executed);
         } else if let Some(removed) = fact.downcast_ref() {
             note_removed(&world, node, removed);
-        } else if let Some(Recorded(records)) = fact.downcast_ref() {
-            if ACCOUNTS.with_borrow(|accounts| accounts.values().any(Account::is_in_unit)) {
-                note_recorded(&world, node, records);
-            }
+        } else if let Some(recorded) = fact.downcast_ref() {
+            note_recorded(&world, node, recorded);
         } else if let Some(GroupFact::Serves { slots, .. }) = fact.downcast_ref() {
             note_served(node, slots.clone());
         } else if fact.is::<Demoted>() {
@@ -97,7 +95,10 @@ fn note_removed(world: &SimWorld, node: usize, removed: &Removed) {
 }
 
 /// Tells each account of each *atom* that names its keys: a transaction, or a record outside any.
-fn note_recorded(world: &SimWorld, node: usize, records: &[u8]) {
+fn note_recorded(world: &SimWorld, node: usize, Recorded { records, position }: &Recorded) {
+    if !records.windows(PREFIX.len()).any(|part| part == PREFIX.as_bytes()) {
+        return;
+    }
     let mut is_in_transaction = false;
     let mut named = BTreeMap::new();
     for words in request::records(records) {
@@ -106,7 +107,9 @@ fn note_recorded(world: &SimWorld, node: usize, records: &[u8]) {
         }
         named.extend(request::keys_of(&words).into_iter().filter_map(|key| Some((number_of(key)?, key.to_vec()))));
         if !is_in_transaction {
-            std::mem::take(&mut named).values().for_each(|key| tell(world, key, |account| account.record_atom(node)));
+            std::mem::take(&mut named)
+                .values()
+                .for_each(|key| tell(world, key, |account| account.record_atom(node, *position)));
         }
     }
 }

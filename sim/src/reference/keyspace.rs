@@ -6,7 +6,7 @@ use simurgh_protocol::Reply;
 use simurgh_protocol::command::{DataCommand, Origin};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::resp::decode::{Value, decode};
-use simurgh_storage::{CommandRules, Context, Effects, HandlerSettings, KeyHasher, Layout, Random, Shard, WatchFlag};
+use simurgh_storage::{CommandRules, Context, Effects, HandlerSettings, KeyHasher, Layout, Random, Shard};
 
 use crate::audit::Contents;
 use crate::request::{self, Request};
@@ -14,7 +14,8 @@ use crate::request::{self, Request};
 /// The stories need no more databases than this, whatever a node has.
 const DATABASES: usize = 16;
 
-static LAYOUT: LazyLock<Layout> = LazyLock::new(|| Layout::new(1, DATABASES, KeyHasher::new(1)));
+/// The layout of each plain keyspace.
+pub static LAYOUT: LazyLock<Layout> = LazyLock::new(|| Layout::new(1, DATABASES, KeyHasher::new(1)));
 
 /// A command with all that its result depends on.
 #[derive(Debug, Clone)]
@@ -57,13 +58,19 @@ impl Call {
         self.words[0] != b"PFDEBUG"
     }
 
+    /// As in Redis, XGROUP SETID wakes no consumer.
+    pub fn concerns_waiters(&self) -> bool {
+        self.words[0] != b"XGROUP" || !self.words[1].eq_ignore_ascii_case(b"SETID")
+    }
+
     /// A range of members is not defined while their scores differ, so its result depends on how a node stores the set.
-    /// `rehearse` makes a keyspace in the state that the call meets.
-    pub fn depends_on_encoding(&self, rehearse: impl Fn() -> PlainKeyspace) -> bool {
+    pub fn depends_on_encoding(&self, keyspace: &mut PlainKeyspace) -> bool {
         let is_by_member = |word: &Vec<u8>| word.windows(3).any(|part| part.eq_ignore_ascii_case(b"LEX"));
         let has_several_scores = |key: &&[u8]| {
             let words = [vec![b"ZRANGE".to_vec(), key.to_vec()], request::parse("0 -1 WITHSCORES")].concat();
-            match Self::of(words, self.database, self.now_ms, &self.settings).map(|call| rehearse().run(&call)) {
+            match Self::of(words, self.database, self.now_ms, &self.settings)
+                .map(|call| keyspace.run(&Self { keeps_expired: true, ..call }))
+            {
                 Some(Outcome::Answered { reply: Value::Array(items), .. }) => {
                     items.chunks(2).any(|pair| pair[1] != items[1])
                 }
@@ -126,15 +133,15 @@ impl PlainKeyspace {
         };
         request::with_args(&call.words, |args| simurgh_storage::execute(call.command, &mut cx, args, None));
         drop(cx);
-        match effects.block.take() {
+        match &effects.block {
             Some(block) => Outcome::Waits(block.deadline_ms),
             None => Outcome::Answered { reply: whole_reply(reply.bytes()), has_changed: effects.changed() },
         }
     }
 
-    /// Sets `flag` when the key changes.
-    pub fn watch(&mut self, database: usize, key: &[u8], flag: &WatchFlag) {
-        self.0[0].watch(database, &LAYOUT.hasher.key(key), flag);
+    /// Its only shard.
+    pub fn shard(&mut self) -> &mut Shard {
+        &mut self.0[0]
     }
 
     /// All its data.

@@ -21,7 +21,7 @@ pub mod replies;
 mod tenure;
 
 #[cfg(madsim)]
-pub use account::{Account, Level, Ticket, Watch};
+pub use account::{Account, Level, Ticket, Watch, Weather};
 #[cfg(madsim)]
 pub use accounts::{close, each, open, watch, with};
 #[cfg(madsim)]

@@ -14,14 +14,14 @@ use crate::audit::read_patiently;
 use crate::client::{SimClient, try_ask};
 use crate::habits;
 use crate::random::SeededRandom;
-use crate::reference::{self, Tenure};
+use crate::reference::{self, Tenure, Weather};
 use crate::request::{self, Request};
 use crate::world::{Finding, SimWorld};
 
 /// The slots that migrations move.
 const TAGS: [&str; 2] = ["{a}", "{b}"];
 /// The databases that stories use.
-const DATABASES: usize = 3;
+pub const DATABASES: usize = 3;
 /// More would make a long timeline dear.
 const STORIES_MAX: usize = 120;
 
@@ -67,9 +67,9 @@ async fn tell(world: &SimWorld, random: &mut SeededRandom) -> Option<()> {
         premise.form = premise.form.min(Form::Small);
     }
     let mut plot = Plot::new(world, premise, tag, settings);
-    let teller = Teller::new(world, &plot, false);
+    let teller = Teller::new(world, &plot, Weather::Stormy);
     let mut acknowledgements = teller.clone().tell(plot.value(node.clock().ms, node.clock().ms + 6)).await;
-    acknowledgements.extend(teller.tell(plot.commands(node.clock().ms)).await);
+    acknowledgements.extend(teller.tell(plot.commands(node.clock().ms, Weather::Stormy)).await);
     TOLD.with_borrow_mut(|told| told.push(Told { plot, acknowledgements }));
     Some(())
 }

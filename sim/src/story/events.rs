@@ -7,6 +7,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
 
+use super::aside::DATABASES;
 use super::copies::{Positions, judge_snapshot};
 use super::scene::Event;
 use super::stage::{CLOCK_KEY, Stage};
@@ -88,6 +89,7 @@ pub async fn make(stage: &Stage, event: Event, cast: &Cast, mut random: SeededRa
             pause(40).await;
         }
         Event::Migration => migrate(stage, cast, &mut random).await,
+        Event::KeyByKey => _ = move_by_keys(stage, cast, &mut random).await,
         Event::Switchover => switch_over(stage, cast).await,
         Event::Eviction => evict(stage, primary, &mut random).await,
         Event::Shrinking => {
@@ -143,13 +145,12 @@ async fn save(stage: &Stage, node: usize) {
         });
         positions
     };
-    let (floors, lives) = (positions(|account| account.promised(Level::Acknowledged)), stage.world.crashes().len());
+    // The status of the last snapshot stays `ok` after these.
+    let breaks = || stage.world.crashes().len() + *stage.cancels.lock();
+    let (floors, breaks_before) = (positions(|account| account.promised(Level::Acknowledged)), breaks());
     let has_begun = begin_file(stage, node, "BGSAVE").await;
     let ceilings = positions(Account::position);
-    if until_written(node, "rdb_last_bgsave_status:ok").await.is_some()
-        && has_begun
-        && stage.world.crashes().len() == lives
-    {
+    if until_written(node, "rdb_last_bgsave_status:ok").await.is_some() && has_begun && breaks() == breaks_before {
         judge_snapshot(&stage.world, node, &floors, &ceilings).await;
     }
 }
@@ -200,6 +201,44 @@ async fn migrate(stage: &Stage, cast: &Cast, random: &mut SeededRandom) {
     if stage.order(node, &order).await.is_some_and(|reply| !matches!(reply, Value::Error(_))) {
         until(600, || Some(stage.primary() == target)).await;
     }
+}
+
+/// Moves the slot as redis-cli does, in batches that part the keys of a story.
+async fn move_by_keys(stage: &Stage, cast: &Cast, random: &mut SeededRandom) -> Option<()> {
+    let (cluster, source, target) = (stage.cluster.as_ref()?, cast.primary, cast.target?);
+    let slot = HashSlot::of_key(CLOCK_KEY.as_bytes());
+    cluster.state().moved_by_keys = slot.into();
+    reference::each(&stage.world, |_, account| {
+        account.expect_dumps();
+        Ok(())
+    });
+    let set_slot = async |node: usize, state: &str, other: usize| {
+        let order = format!("CLUSTER SETSLOT {slot} {state} {}", cluster.nodes.id_of(other));
+        let reply = cluster.nodes.order(node, &order).await.map(|reply| text(&reply));
+        if reply.as_deref() != Some("OK") {
+            stage.world.find(Finding::Stuck, format!("node {node} answers {order} with {reply:?}"));
+        }
+    };
+    set_slot(target, "IMPORTING", source).await;
+    set_slot(source, "MIGRATING", target).await;
+    let mut client = SimClient::of(source);
+    for database in 0..DATABASES {
+        let listing = format!("SELECT {database};CLUSTER GETKEYSINSLOT {slot} {}", random.between(5, 20));
+        while let Value::Array(keys) = try_ask(&mut client, &listing, 20_000).await?
+            && !keys.is_empty()
+        {
+            let options = format!("MIGRATE {}  {database} 20000 KEYS", host_and_port(Some(target)));
+            let words = options.split(' ').map(str::to_owned).chain(keys.iter().map(text)).map(String::into_bytes);
+            let replies = client.try_pipeline(&[words.collect()], Duration::from_secs(20)).await;
+            if !matches!(replies.as_deref(), Some([Value::Simple(_)])) {
+                stage.world.find(Finding::Broken, format!("node {source} answers MIGRATE with {replies:?}"));
+                return None;
+            }
+        }
+    }
+    set_slot(target, "NODE", target).await;
+    set_slot(source, "NODE", target).await;
+    Some(())
 }
 
 async fn switch_over(stage: &Stage, cast: &Cast) {

@@ -13,6 +13,7 @@
 //! | `copies` | takes copies in the middle of an event |
 //! | `round` | one event and its fault with their stories, from the values to the verdict |
 //! | `solo` | long stories without nodes |
+//! | `listeners` | the clients that must hear of their changes |
 //! | `aside` | stories that run beside the other workloads of a long timeline |
 
 #[cfg(madsim)]
@@ -21,6 +22,8 @@ pub mod aside;
 mod copies;
 #[cfg(madsim)]
 mod events;
+#[cfg(madsim)]
+mod listeners;
 #[cfg(madsim)]
 mod plot;
 pub mod premise;

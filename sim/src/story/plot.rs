@@ -10,7 +10,7 @@ use simurgh_storage::HandlerSettings;
 use super::premise::{Expiry, Form, Framing, Premise, is_fit};
 use crate::random::SeededRandom;
 use crate::reference::keyspace::{Call, Outcome, PlainKeyspace};
-use crate::reference::{self, Level};
+use crate::reference::{self, Level, Weather};
 use crate::request::{self, Request};
 use crate::tally;
 use crate::world::SimWorld;
@@ -45,6 +45,8 @@ pub struct Turn {
     pub at_ms: i64,
     /// The step of the event before which it is not sent.
     pub at_step: Option<u64>,
+    /// Only the EXEC of a transaction waits for that step.
+    pub queues_early: bool,
     /// With this, it has a connection of its own, and the next turn follows after so many milliseconds.
     pub head_start_ms: Option<u64>,
     /// The promise that it asks for behind its commands.
@@ -53,7 +55,16 @@ pub struct Turn {
 
 impl Turn {
     fn of(frame: Frame, commands: Vec<Request>) -> Self {
-        Self { client: 0, frame, commands, at_ms: 0, at_step: None, head_start_ms: None, awaits: None }
+        Self {
+            client: 0,
+            frame,
+            commands,
+            at_ms: 0,
+            at_step: None,
+            queues_early: false,
+            head_start_ms: None,
+            awaits: None,
+        }
     }
 }
 
@@ -194,7 +205,7 @@ impl Plot {
     }
 
     /// The turns with the story's commands.
-    pub fn commands(&mut self, now_ms: i64) -> Vec<Turn> {
+    pub fn commands(&mut self, now_ms: i64, weather: Weather) -> Vec<Turn> {
         let mut keyspace = self.rehearse(now_ms);
         let Premise { command, framing, expiry, waits, .. } = self.premise;
         let least = if matches!(framing, Framing::Turns | Framing::Race) { 2 } else { 1 };
@@ -212,7 +223,11 @@ impl Plot {
             let waits = if place == focus {
                 // Other families have the same command with other options.
                 let make = if waits || self.random.chance(3) { StoryGenerator::any } else { StoryGenerator::of_family };
-                self.take(&mut keyspace, at_ms, 1, |it| (0..DRAWS_MAX).map(|_| make(it)).find(is_named))
+                let is_patient = waits && weather == Weather::Eventful;
+                self.take(&mut keyspace, at_ms, 1, |it| {
+                    let request = (0..DRAWS_MAX).map(|_| make(it)).find(is_named)?;
+                    Some(if is_patient { StoryGenerator::with_long_wait(request) } else { request })
+                })
             } else if has_waiter && !self.random.chance(3) {
                 self.take(&mut keyspace, at_ms, 4, |generator| Some(generator.filling()))
             } else {
@@ -229,8 +244,12 @@ impl Plot {
             });
         }
         let mut turns = self.framed(turns);
-        if let Some(last) = turns.last_mut() {
-            last.awaits = *self.random.pick(&[None, None, Some(Level::Synced), Some(Level::Replicated)]);
+        // A wait in the middle would hold up the later turns, unless its turn has a connection of its own.
+        let last = turns.len().saturating_sub(1);
+        for (_, turn) in
+            turns.iter_mut().enumerate().filter(|(place, turn)| *place == last || turn.head_start_ms.is_some())
+        {
+            turn.awaits = *self.random.pick(&[None, Some(Level::Synced), Some(Level::Synced), Some(Level::Replicated)]);
         }
         turns
     }

@@ -1,5 +1,5 @@
-//! A story's *premise* is its command, its value and the way in which it is sent. Each scene tells one story for each command of the
-//! grammar. The other parts go round, so that [`Scene::COUNT`] seeds in a row have each pair of them.
+//! A story's *premise* is its command, its value and the way in which it is sent. Each scene tells one story for every other command of
+//! the grammar. The other parts go round, so that [`Scene::COUNT`] seeds in a row have each pair of them.
 
 use std::collections::BTreeMap;
 
@@ -64,7 +64,7 @@ crate::named_enum! {
 impl Framing {
     /// Whether an event can come between the commands.
     pub fn has_turns(self) -> bool {
-        matches!(self, Self::Turns | Self::Watched)
+        matches!(self, Self::Transaction | Self::Turns | Self::Watched)
     }
 }
 
@@ -115,7 +115,7 @@ fn commands() -> Vec<(&'static str, StorySubject)> {
 }
 
 impl Premise {
-    /// One for each command and a few that wait, in an order that the seed draws.
+    /// One for half of the commands and a few that wait, in an order that the seed draws.
     pub fn all_of(seed: u64) -> Vec<Self> {
         Self::among(&commands(), seed)
     }
@@ -127,6 +127,8 @@ impl Premise {
             Self::numbered(Some(name), subject.with_type(scene + place + pass), number)
         };
         let mut premises: Vec<Self> = commands.iter().enumerate().map(premise).collect();
+        let Scene { event, fault, .. } = Scene::of(seed);
+        let mut turn = event as usize + fault as usize + pass;
         // Few requests of a blocking command wait, and only those meet an event in another way than all others.
         let blocks = |it: &&Self| {
             request::rows().any(|row| Some(row.name) == it.command && row.flags.contains(CommandFlags::BLOCKING))
@@ -135,6 +137,10 @@ impl Premise {
             WAITERS_FORMS.map(|form| Self { form, expiry: Expiry::Never, framing: Framing::Turns, waits: true, ..*it })
         };
         let waiters: Vec<Self> = premises.iter().filter(blocks).flat_map(waiting).collect();
+        premises.retain(|_| {
+            turn += 1;
+            turn.is_multiple_of(2)
+        });
         premises.extend(waiters);
         let mut random = SeededRandom::of(seed, "order of the stories");
         premises.sort_by_cached_key(|_| random.bits());

@@ -15,8 +15,8 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::events::{self, Cast};
-use super::plot::Plot;
-use super::premise::Premise;
+use super::plot::{Frame, Plot};
+use super::premise::{Framing, Premise};
 use super::scene::{Event, Fault, Scene, Topology};
 use super::stage::Stage;
 use super::teller::{Teller, spawn, until_time};
@@ -24,7 +24,7 @@ use super::{aside, copies, solo};
 use crate::audit;
 use crate::client::{SimClient, text};
 use crate::random::SeededRandom;
-use crate::reference::{self, Level};
+use crate::reference::{self, Level, Weather};
 use crate::request;
 use crate::steering::steps;
 use crate::swarm::ending::fails_audit;
@@ -71,26 +71,36 @@ impl Round {
     }
 
     /// Few stories leave the nodes idle in between, which many would hide. Two events may meet.
-    fn drawn(scene: Scene, random: &mut SeededRandom) -> Self {
+    fn drawn(scene: Scene, all: &[Premise], random: &mut SeededRandom) -> Self {
         let count = *random.pick(&[1, 1, 2, 4, 12]);
-        let premises = (0..count).map(|_| Premise::draw(random)).collect();
+        let mut premises: Vec<Premise> = (0..count).map(|_| Premise::draw(random)).collect();
+        let waiters: Vec<Premise> = all.iter().copied().filter(|premise| premise.waits).collect();
+        premises.extend((0..count.min(6) - 1).map(|_| *random.pick(&waiters)));
         let fitting: Vec<Event> = Event::ALL.iter().copied().filter(|event| event.fits(scene.topology)).collect();
         let mut events = vec![if scene.topology == Topology::Cluster { Event::Migration } else { scene.event }];
         events.push(*random.pick(&fitting));
         events.drain(..usize::from(events[0] == events[1] || random.chance(3)));
+        if events.contains(&Event::KeyByKey) {
+            events = vec![Event::KeyByKey];
+        }
         let cue = if random.chance(3) { Cue::Reply } else { Cue::Step(random.below(1024)) };
         let fault = Some(*random.pick(Fault::ALL)).filter(|fault| fault.fits(scene.topology) && random.chance(2));
         Self { premises, events, fault: fault.map(|fault| (fault, cue)), has_ticker: fault.is_none() && count > 1 }
     }
 
-    fn is_calm(&self) -> bool {
-        self.fault.is_none()
-            && self.events.iter().all(|event| *event <= Event::Checkpoint || *event == Event::Shrinking)
+    fn weather(&self) -> Weather {
+        let is_gentle = |event: &Event| *event <= Event::Checkpoint || *event == Event::Shrinking;
+        match self.fault {
+            None if self.events.iter().all(is_gentle) => Weather::Calm,
+            None => Weather::Eventful,
+            Some(_) => Weather::Stormy,
+        }
     }
 
-    /// Outside a group, a fault in the middle of a change of roles or of a full sync may leave any node as the primary.
+    /// Outside a group, a change of roles or a full sync that meets the other or a fault may leave any node as the primary.
     fn may_lose_all(&self) -> bool {
-        self.fault.is_some() && self.events.iter().any(|event| matches!(event, Event::Switchover | Event::FullSync))
+        let count = self.events.iter().filter(|event| matches!(event, Event::Switchover | Event::FullSync)).count();
+        count > 1 || (count == 1 && self.fault.is_some())
     }
 }
 
@@ -139,7 +149,7 @@ pub async fn run(world: SimWorld) {
         let round = if number % 2 == 0 {
             Round::own(scene, number / 2, &premises, &mut random)
         } else {
-            Round::drawn(scene, &mut random)
+            Round::drawn(scene, &premises, &mut random)
         };
         is_sound = is_sound && director.play(&round, number + 1, random).await.is_some() && world.findings().is_empty();
     }
@@ -154,6 +164,11 @@ pub async fn run(world: SimWorld) {
 impl Director {
     fn now_ms(&self) -> i64 {
         self.world.nodes[self.stage.primary()].clock().ms
+    }
+
+    /// A group may still have an election ahead.
+    fn between_rounds(&self) -> Weather {
+        if self.stage.group.is_none() { Weather::Calm } else { Weather::Stormy }
     }
 
     async fn play(&mut self, round: &Round, number: usize, mut random: SeededRandom) -> Option<()> {
@@ -173,7 +188,7 @@ impl Director {
             self.library = number;
         }
         self.judge_primary(level).await?;
-        self.tell_sequels(&mut plots, false).await;
+        self.tell_sequels(&mut plots, Weather::Stormy).await;
         self.settle().await?;
         audit::judge_files(&self.world, &self.world.nodes[cast.any(&mut random)]).await;
         let former = std::mem::replace(&mut self.earlier, plots);
@@ -198,12 +213,12 @@ impl Director {
             let mut plot = Plot::new(&self.world, *premise, tag, settings.clone());
             let at_ms = start_ms + random.below(spread_ms) as i64;
             let turns = plot.value(self.now_ms(), at_ms);
-            tasks.push(spawn(Teller::new(&self.world, &plot, self.stage.group.is_none()).tell(turns)));
+            tasks.push(spawn(Teller::new(&self.world, &plot, self.between_rounds()).tell(turns)));
             plots.push((plot, at_ms));
         }
         let mut earlier = std::mem::take(&mut self.earlier);
         self.read_at_replica(&mut earlier, random).await;
-        self.tell_sequels(&mut earlier, self.stage.group.is_none()).await;
+        self.tell_sequels(&mut earlier, self.between_rounds()).await;
         self.earlier = earlier;
         join(tasks).await;
         if !random.chance(3) {
@@ -240,18 +255,19 @@ impl Director {
             let is_copied =
                 reference::with(plot.account, |it| it.may_go_on_at(self.stage.primary()) && it.is_replicated());
             let read = plot.read(self.now_ms()).filter(|_| is_copied);
-            tasks.extend(read.map(|read| spawn(Teller::new(&self.world, plot, false).read_at(replica, read))));
+            tasks
+                .extend(read.map(|read| spawn(Teller::new(&self.world, plot, Weather::Stormy).read_at(replica, read))));
         }
         join(tasks).await;
         Some(())
     }
 
-    async fn tell_sequels(&self, plots: &mut [Plot], is_calm: bool) {
+    async fn tell_sequels(&self, plots: &mut [Plot], weather: Weather) {
         let mut tasks = Vec::new();
         for plot in plots.iter_mut() {
             if plot.random.chance(2) {
                 let turns = plot.sequel(self.now_ms());
-                tasks.push(spawn(Teller::new(&self.world, plot, is_calm).tell(turns)));
+                tasks.push(spawn(Teller::new(&self.world, plot, weather).tell(turns)));
             }
         }
         join(tasks).await;
@@ -284,7 +300,7 @@ impl Director {
         let mut fork = || SeededRandom::of(random.bits(), "part of a round");
         let (mut striker, mut looker) = (fork(), fork());
         let mut tellers: Vec<_> =
-            plots.into_iter().map(|(plot, at_ms)| self.start_story(plot, at_ms, step_at, round.is_calm())).collect();
+            plots.into_iter().map(|(plot, at_ms)| self.start_story(plot, at_ms, step_at, round.weather())).collect();
         time::sleep(Duration::from_millis(LEAD_MS)).await;
         steps::begin();
         if round.has_ticker {
@@ -302,12 +318,18 @@ impl Director {
             steps::end()
         });
         let (mut plots, mut level) = (Vec::new(), Some(Level::Acknowledged));
-        if let Some((fault, cue)) = round.fault {
+        // An asynchronous target confirms a MIGRATE before its replica has the keys, as in Redis.
+        let is_spared = round.events == [Event::KeyByKey] && self.world.options.has_async_group();
+        if let Some((fault, cue)) = round.fault.filter(|_| !is_spared) {
             match cue {
+                _ if round.events == [Event::KeyByKey] => steps::until(steps::END).await,
                 Cue::Step(share) => steps::until(step_at(share)).await,
                 Cue::Reply => plots.extend(tellers.swap_remove(striker.index(tellers.len())).await),
             }
-            let copy = cast.target.filter(|_| !striker.chance(3)).or(cast.replicas.last().copied());
+            let copy = cast
+                .target
+                .filter(|_| !striker.chance(3))
+                .or_else(|| cast.replicas.get(striker.index(cast.replicas.len().max(1))).copied());
             level = self.stage.strike(fault, cast.primary, copy.unwrap_or(cast.primary), striker).await;
         }
         if let (Ok(count), [event], None, false) = (events.await, &round.events[..], round.fault, round.has_ticker) {
@@ -320,7 +342,13 @@ impl Director {
 
     /// An event may be idle for a second, and then take many steps at once. So a story without a time may wait for a step. Or it
     /// begins before the event, and its last turn comes at a step or after the end.
-    fn start_story(&self, mut plot: Plot, at_ms: i64, step_at: impl Fn(u64) -> u64, is_calm: bool) -> Receiver<Plot> {
+    fn start_story(
+        &self,
+        mut plot: Plot,
+        at_ms: i64,
+        step_at: impl Fn(u64) -> u64,
+        weather: Weather,
+    ) -> Receiver<Plot> {
         let step = (!plot.is_timed() && !plot.random.chance(3)).then(|| step_at(plot.random.below(1024)));
         let spans = plot.premise.framing.has_turns() && (plot.premise.waits || !plot.random.chance(3));
         let last_step = step.filter(|_| spans).map(|step| *plot.random.pick(&[step, steps::END]));
@@ -331,11 +359,13 @@ impl Director {
                 Some(step) => steps::until(step).await,
                 None => until_time(&world, primary, at_ms).await,
             }
-            let mut turns = plot.commands(world.nodes[primary].clock().ms);
+            let mut turns = plot.commands(world.nodes[primary].clock().ms, weather);
             if let Some(last) = turns.last_mut() {
                 last.at_step = last_step;
+                last.queues_early = last.frame == Frame::Transaction
+                    && (plot.premise.framing == Framing::Transaction || plot.random.chance(2));
             }
-            Teller::new(&world, &plot, is_calm).tell(turns).await;
+            Teller::new(&world, &plot, weather).tell(turns).await;
             plot
         })
     }

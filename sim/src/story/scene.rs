@@ -36,6 +36,8 @@ crate::named_enum! {
         Undo = "undo",
         /// The keys' slot moves to another group.
         Migration = "migration",
+        /// The same, key by key. That promises nothing under faults, so they come after its end.
+        KeyByKey = "key-by-key",
         /// A replica takes over by order.
         Switchover = "switchover",
         /// `maxmemory` falls below the data.
@@ -66,6 +68,14 @@ crate::named_enum! {
         Blackout = "blackout",
         /// The primary stays away until another node has taken its place.
         Failover = "failover",
+        /// A node is cut off from the others for a while.
+        Cut = "cut",
+        /// The links of a node break, and can be made again at once.
+        Reset = "reset",
+        /// A node gets SIGSTOP for a while.
+        Freeze = "freeze",
+        /// An operator calls the event off.
+        Cancel = "cancel",
     }
 }
 
@@ -75,7 +85,7 @@ impl Event {
         match self {
             Self::FullSync | Self::PartialSync | Self::Switchover => topology >= Topology::Replicas,
             Self::Undo => topology >= Topology::Group,
-            Self::Migration => topology == Topology::Cluster,
+            Self::Migration | Self::KeyByKey => topology == Topology::Cluster,
             // At a slot's change of owner all its keys are compared.
             Self::Eviction => topology < Topology::Cluster,
             _ => true,
@@ -86,7 +96,8 @@ impl Event {
 impl Fault {
     /// Whether it can strike these nodes.
     pub fn fits(self, topology: Topology) -> bool {
-        topology > Topology::Node || !matches!(self, Self::CrashOfCopy | Self::Blackout | Self::Failover)
+        topology > Topology::Node
+            || !matches!(self, Self::CrashOfCopy | Self::Blackout | Self::Failover | Self::Cut | Self::Reset)
     }
 }
 

@@ -5,13 +5,16 @@ use std::sync::Arc;
 
 use simurgh_grammar::{StoryGenerator, StorySubject};
 use simurgh_protocol::command::{CommandFlags, Origin};
+use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_storage::{Effects, HandlerSettings, WatchFlag};
+use simurgh_storage::eviction::Eviction;
+use simurgh_storage::{Class, Effects, HandlerSettings, Shard, expiry, hash};
 
+use super::listeners::Listeners;
 use super::premise::is_fit;
 use crate::audit::Contents;
 use crate::random::SeededRandom;
-use crate::reference::keyspace::{Call, Outcome, PlainKeyspace};
+use crate::reference::keyspace::{Call, LAYOUT, Outcome, PlainKeyspace};
 use crate::reference::replies::agree;
 use crate::request::{self, Request};
 use crate::tally;
@@ -19,11 +22,13 @@ use crate::verdict::{Verdict, require};
 
 /// The solos of a timeline for each family of commands.
 const SOLOS: usize = 6;
-/// The most commands of a solo, behind those that make its value.
-const COMMANDS_MAX: u64 = 60;
-/// The commands that a failure shows.
+/// The most steps of a solo, behind those that make its value.
+const STEPS_MAX: u64 = 60;
+/// The steps that a failure shows.
 const SHOWN: usize = 12;
 const START_MS: i64 = 1_700_000_000_000;
+/// They change keys without naming them.
+const UPHEAVALS: [&str; 5] = ["SWAPDB 0 1", "SWAPDB 1 0", "SWAPDB 0 1", "FLUSHDB", "FLUSHALL ASYNC"];
 
 struct Solo {
     generator: StoryGenerator,
@@ -31,13 +36,12 @@ struct Solo {
     source: PlainKeyspace,
     copy: PlainKeyspace,
     contents: Contents,
-    /// One for each key.
-    watches: Vec<WatchFlag>,
+    listeners: Listeners,
     now_ms: i64,
     /// How much later the copy replays the records.
     lag_ms: i64,
-    /// The commands so far.
-    calls: Vec<Call>,
+    /// The steps so far, each with its time.
+    steps: Vec<(i64, Request)>,
 }
 
 /// Plays the solos of a seed.
@@ -45,18 +49,19 @@ pub fn play_all(seed: u64, settings: &Arc<HandlerSettings>) -> Verdict {
     let mut random = SeededRandom::of(seed, "solos");
     for subject in StorySubject::all().flat_map(|subject| [subject; SOLOS]) {
         let subject = subject.with_type(random.index(StorySubject::types()));
+        let generator = StoryGenerator::new(random.bits(), subject, "solo:", 1 + random.index(2));
         let mut solo = Solo {
-            generator: StoryGenerator::new(random.bits(), subject, "solo:", 1 + random.index(2)),
+            listeners: Listeners::of(generator.keys()),
+            generator,
             settings: settings.clone(),
             source: PlainKeyspace::after([]),
             copy: PlainKeyspace::after([]),
             contents: Contents::default(),
-            watches: vec![WatchFlag::default(), WatchFlag::default()],
             now_ms: START_MS,
             lag_ms: *random.pick(&[0, 30, 3_600_000]),
-            calls: Vec::new(),
+            steps: Vec::new(),
         };
-        solo.play(&mut random).map_err(|what| format!("{what}, after{}", solo.last_commands()))?;
+        solo.play(&mut random).map_err(|what| format!("{what}, after{}", solo.last_steps()))?;
     }
     Ok(())
 }
@@ -69,13 +74,19 @@ impl Solo {
             value.extend(self.generator.padding());
         }
         value.extend(self.generator.parts());
-        value.into_iter().try_for_each(|request| self.run(request))?;
+        value.into_iter().try_for_each(|request| self.send(request))?;
         let (own_one_in, pause_ms_max) = (*random.pick(&[1, 2, 4]), *random.pick(&[1, 3, 20]));
-        for _ in 0..random.between(COMMANDS_MAX / 4, COMMANDS_MAX) {
+        let lots = *random.pick(&[12, 30, 200]);
+        for _ in 0..random.between(STEPS_MAX / 4, STEPS_MAX) {
             self.now_ms += random.below(pause_ms_max) as i64;
             self.generator.set_time(self.now_ms);
             let request = if random.chance(own_one_in) { self.generator.of_family() } else { self.generator.any() };
-            self.run(request)?;
+            match random.below(lots) {
+                0 => self.run(request::parse(random.pick::<&str>(&UPHEAVALS)))?,
+                1 => self.expire()?,
+                2 => self.evict(random.index(self.generator.keys().len()))?,
+                _ => self.send(request)?,
+            }
             if random.chance(12) {
                 self.dump()?;
             }
@@ -87,35 +98,90 @@ impl Solo {
         Call::of(request, 0, self.now_ms, &self.settings)
     }
 
+    fn send(&mut self, request: Request) -> Verdict {
+        if is_fit(&request, self.generator.keys()) { self.run(request) } else { Ok(()) }
+    }
+
     fn run(&mut self, request: Request) -> Verdict {
-        let Some(call) = self.call(request).filter(|call| is_fit(&call.words, self.generator.keys())) else {
+        let Some(call) = self.call(request).filter(|call| !call.depends_on_encoding(&mut self.source)) else {
             return Ok(());
         };
-        if call.depends_on_encoding(|| PlainKeyspace::after(&self.calls)) {
-            return Ok(());
-        }
-        for (key, flag) in self.generator.keys().iter().zip(&mut self.watches) {
-            if flag.is_set() || self.calls.is_empty() {
-                *flag = WatchFlag::default();
-                self.source.watch(0, key, flag);
-            }
-        }
+        let (_, effects) = self.execute(&call)?;
+        let block = effects.block.clone();
+        self.serve_waiter(&effects, call.concerns_waiters())?;
+        block.into_iter().for_each(|block| self.listeners.wait(self.source.shard(), &call, block));
+        Ok(())
+    }
+
+    fn execute(&mut self, call: &Call) -> Result<(Outcome, Effects), String> {
+        let mut effects = self.begin(call.words.clone());
         let is_read = request::spec(&call.words).is_some_and(|spec| spec.flags.contains(CommandFlags::READONLY));
         let at_replica = is_read.then(|| self.source.run(&Call { keeps_expired: true, ..call.clone() }));
-        let mut effects = Effects::new(true);
-        let outcome = self.source.run_with(&call, &mut effects);
-        let words = call.words.clone();
-        self.calls.push(call);
-        if let (Some(Outcome::Answered { reply: got, .. }), Outcome::Answered { reply, .. }) = (at_replica, outcome) {
-            require(agree(&words, &reply, &got), || {
+        let outcome = self.source.run_with(call, &mut effects);
+        if let (Some(Outcome::Answered { reply: got, .. }), Outcome::Answered { reply, .. }) = (at_replica, &outcome) {
+            require(agree(&call.words, reply, &got), || {
                 format!("P1: a read gives {got:?} where expired data stays, and otherwise {reply:?}")
             })?;
         }
         tally::referenced();
+        self.judge_step(&effects, call.concerns_watch())?;
+        Ok((outcome, effects))
+    }
+
+    fn serve_waiter(&mut self, effects: &Effects, should_wake: bool) -> Verdict {
+        let Some((call, awaits)) = self.listeners.take_waiter(self.source.shard(), effects) else { return Ok(()) };
+        let call = Call { now_ms: self.now_ms, ..call };
+        // The waiter itself may be the first to meet an expired key.
+        let should_wake = should_wake && !self.contents.has_expired(self.now_ms);
+        match self.execute(&call)? {
+            (Outcome::Answered { reply, .. }, _) => return self.listeners.judge_reply(awaits, &reply, should_wake),
+            (_, effects) => {
+                effects.block.into_iter().for_each(|it| self.listeners.wait(self.source.shard(), &call, it))
+            }
+        }
+        Ok(())
+    }
+
+    /// The timer's work.
+    fn expire(&mut self) -> Verdict {
+        let now_ms = self.now_ms;
+        self.remove("(expiry)", |shard, effects| {
+            expiry::expire_cycle(shard, now_ms, 10, Class::NONE, effects);
+            hash::expire_fields(shard, &LAYOUT.hasher, now_ms, 10, Class::NONE, effects);
+        })
+    }
+
+    fn evict(&mut self, key: usize) -> Verdict {
+        let (key, policy, access) =
+            (self.generator.keys()[key].clone(), MaxMemoryPolicy::AllkeysRandom, self.settings.access);
+        let (hasher, events) = (&LAYOUT.hasher, Class::NONE);
+        let eviction = Eviction { policy, samples: 1, access, now_ms: self.now_ms, mercy: 0, hasher, events };
+        self.remove("(eviction)", |shard, effects| _ = eviction.evict(shard, 0, &hasher.key(&key), effects))
+    }
+
+    fn remove(&mut self, name: &str, remove: impl FnOnce(&mut Shard, &mut Effects)) -> Verdict {
+        let mut effects = self.begin(request::parse(name));
+        remove(self.source.shard(), &mut effects);
+        self.judge_step(&effects, true)?;
+        self.serve_waiter(&effects, true)
+    }
+
+    fn begin(&mut self, step: Request) -> Effects {
+        self.steps.push((self.now_ms, step));
+        self.listeners.watch(self.source.shard());
+        let mut effects = Effects::new(true);
+        effects.watching = true;
+        effects
+    }
+
+    fn judge_step(&mut self, effects: &Effects, concerns_watch: bool) -> Verdict {
         let before = std::mem::replace(&mut self.contents, self.source.contents());
-        self.judge_watches(&before)?;
+        if concerns_watch {
+            let is_swap = self.steps.last().is_some_and(|(_, words)| words[0] == b"SWAPDB");
+            self.listeners.judge_change([&before, &self.contents], effects, self.now_ms, is_swap)?;
+        }
         if !effects.has_records() {
-            let change = before.difference(&self.contents, Some(self.now_ms));
+            let change = before.difference(&self.contents, None);
             return change.map_or(Ok(()), |it| Err(format!("P2: a change has no record. Before and after, {it}")));
         }
         for (database, records) in effects.runs() {
@@ -137,7 +203,7 @@ impl Solo {
     /// Replaces the copy's keys by what a snapshot would have. What that loses may show only with later commands.
     fn dump(&mut self) -> Verdict {
         // RESTORE drops the rules of a series, as in Redis.
-        if self.calls.iter().any(|call| call.words[0] == b"TS.CREATERULE") {
+        if self.steps.iter().any(|(_, words)| words[0] == b"TS.CREATERULE") {
             return Ok(());
         }
         for key in self.generator.keys().to_vec() {
@@ -158,18 +224,8 @@ impl Solo {
         difference.map_or(Ok(()), |it| Err(format!("P2: a keyspace and {name} differ: {it}")))
     }
 
-    fn judge_watches(&self, before: &Contents) -> Verdict {
-        let is_unnoticed = |(_, flag): &(&Vec<u8>, &WatchFlag)| !flag.is_set();
-        let is_judged = self.calls.last().is_some_and(Call::concerns_watch);
-        for (key, _) in self.generator.keys().iter().zip(&self.watches).filter(is_unnoticed).filter(|_| is_judged) {
-            let [before, after] = [before, &self.contents].map(|it| it.of_prefix(key).watched(0, self.now_ms));
-            before.difference(&after, None).map_or(Ok(()), |it| Err(format!("P4: a WATCH misses that {it}")))?;
-        }
-        Ok(())
-    }
-
-    fn last_commands(&self) -> String {
-        let line = |call: &Call| format!("\n{:>9} ms  {}", call.now_ms - START_MS, request::text(&call.words));
-        self.calls[self.calls.len().saturating_sub(SHOWN)..].iter().map(line).collect()
+    fn last_steps(&self) -> String {
+        let line = |(ms, words): &(i64, Request)| format!("\n{:>9} ms  {}", ms - START_MS, request::text(words));
+        self.steps[self.steps.len().saturating_sub(SHOWN)..].iter().map(line).collect()
     }
 }

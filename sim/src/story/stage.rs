@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::wires;
-use simurgh_kernel::{sim_hooks, time};
+use simurgh_kernel::{core, sim_hooks, time};
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_protocol::resp::decode::Value;
 
 use super::scene::{Event, Fault, Scene};
 use crate::audit::{Contents, Way};
-use crate::client::{SimClient, try_ask};
+use crate::client::{SimClient, number, try_ask};
+use crate::cluster::{self, SimCluster};
 use crate::disk::DiskFaults;
 use crate::group::{Invariants, SimGroup};
 use crate::lives::is_excusable;
@@ -29,6 +30,10 @@ pub const CLOCK_KEY: &str = "{a}clock";
 const RECOVERY_MS: u64 = 60_000;
 /// Longer than an election takes.
 const ABSENCE_MS: u64 = 2500;
+
+/// Each gives up one kind of event, and is refused otherwise.
+const CANCELS: &str =
+    "FAILOVER ABORT;CLUSTER CANCELSLOTMIGRATIONS;CLUSTER MIGRATION CANCEL ALL;BGSAVE CANCEL;CLIENT UNPAUSE";
 
 /// Directives that each node draws. The small limits let a few elements fill several nodes of a value.
 const DRAWN: [(ConfigKey, &[&str]); 7] = [
@@ -61,7 +66,12 @@ pub struct Stage {
     pub world: SimWorld,
     pub scene: Scene,
     pub group: Option<Arc<SimGroup>>,
+    pub cluster: Option<Arc<SimCluster>>,
+    /// How often an operator has called an event off.
+    pub cancels: Lock<usize>,
     plain: Lock<Vec<PlainNode>>,
+    /// The primary that has last taken a write of the director.
+    last_served: Lock<usize>,
 }
 
 fn draw_directives(values: &mut ConfigValues, rows: &[(ConfigKey, &[&str])], random: &mut SeededRandom) {
@@ -101,12 +111,23 @@ impl Stage {
             let parent = (node.index > 0).then(|| if random.chance(3) { node.index - 1 } else { 0 });
             plain.push(PlainNode { settings, persistence, parent, process: None });
         }
+        let cluster = group.clone().filter(|_| world.options.groups > 1).map(cluster::watch);
         if let Some(group) = &group {
-            let mut invariants = Invariants::new(group.clone());
-            sim_hooks::add_judge(move |fact| invariants.judge(fact));
+            if cluster.is_none() {
+                let mut invariants = Invariants::new(group.clone());
+                sim_hooks::add_judge(move |fact| invariants.judge(fact));
+            }
             group.start_all();
         }
-        Arc::new(Self { world: world.clone(), scene, group, plain: Lock::new(plain) })
+        Arc::new(Self {
+            world: world.clone(),
+            scene,
+            group,
+            cluster,
+            cancels: Lock::new(0),
+            plain: Lock::new(plain),
+            last_served: Lock::new(0),
+        })
     }
 
     /// The node that takes the stories' writes.
@@ -174,6 +195,16 @@ impl Stage {
                 self.crash(copy, either, down_ms);
                 Some(Level::Acknowledged)
             }
+            Fault::Cut | Fault::Reset | Fault::Freeze => {
+                self.disturb(fault, *random.pick(&[primary, copy]), &mut random);
+                Some(Level::Acknowledged)
+            }
+            Fault::Cancel => {
+                let node = *random.pick(&[primary, primary, copy]);
+                *self.cancels.lock() += 1;
+                self.order(node, CANCELS).await;
+                Some(Level::Acknowledged)
+            }
             Fault::Blackout => {
                 (0..self.world.nodes.len()).for_each(|node| self.crash(node, Crash::Power, random.below(60)));
                 self.kept_by_files(primary, Crash::Power)
@@ -190,9 +221,35 @@ impl Stage {
         if self.group.is_some() { Some(Level::Acknowledged) } else { kept }
     }
 
+    /// The node keeps its life. A long fault causes an election, and the node returns to find that.
+    fn disturb(&self, fault: Fault, node: usize, random: &mut SeededRandom) {
+        let place = self.world.nodes[node].clone();
+        let ms = if self.group.is_some() && random.chance(2) { ABSENCE_MS } else { random.between(5, 100) };
+        if fault == Fault::Freeze {
+            self.world.note_event(&place, &format!("gets SIGSTOP for {ms} ms"), None);
+            place.machine.pause();
+            return core::spawn(async move {
+                time::sleep(Duration::from_millis(ms)).await;
+                place.machine.resume();
+            });
+        }
+        if fault == Fault::Cut {
+            self.world.note_event(&place, &format!("is cut off for {ms} ms"), None);
+            self.world.cut_off(node, time::monotonic_ns() + ms * 1_000_000);
+        } else {
+            self.world.note_event(&place, "loses its links", None);
+            self.world.reset_links(node);
+        }
+    }
+
     async fn stop(&self, node: usize, down_ms: u64) -> Option<Level> {
         if let Some(group) = &self.group {
+            let lives = self.world.crashes().len();
             group.terminate(node, down_ms);
+            // Its handover must not reach into the next round.
+            for _ in (0..500).take_while(|_| self.world.crashes().len() == lives) {
+                time::sleep(Duration::from_millis(10)).await;
+            }
             return None;
         }
         let place = &self.world.nodes[node];
@@ -271,16 +328,37 @@ impl Stage {
                 if self.kept_by_files(primary, Crash::Kill).is_some() { "CLIENT DURABILITY always;" } else { "" };
             let mut client = self.world.with_quorum(SimClient::of(primary));
             reply = try_ask(&mut client, &format!("{durability}INCR {CLOCK_KEY}"), 1000).await;
-            if matches!(reply, Some(Value::Integer(_)))
+            if let Some(Value::Integer(count)) = reply
                 && let Some(contents) = crate::audit::read_patiently(&self.world.nodes[primary]).await
                 && tenure.is_some_and(|it| Some(it) == Tenure::of(&self.world, primary, CLOCK_KEY.as_bytes()))
             {
+                self.ask_former_primary(primary, count);
                 return Some((primary, contents));
             }
             time::sleep(Duration::from_millis(20)).await;
         }
         self.world.find(Finding::Stuck, format!("no primary takes a write after the fault: {reply:?}"));
         None
+    }
+
+    /// `primary` has acknowledged `count`. A node that has been replaced may not know that yet, but must not answer with less.
+    fn ask_former_primary(&self, primary: usize, count: i64) {
+        let former = std::mem::replace(&mut *self.last_served.lock(), primary);
+        if former == primary || self.group.is_none() || self.world.options.has_async_group() {
+            return;
+        }
+        let world = self.world.clone();
+        core::spawn(async move {
+            let capability = if world.options.has_cluster_mode() { "PING" } else { "CLIENT CAPA REDIRECT" };
+            let reply =
+                try_ask(&mut SimClient::of(former).greeting(capability), &format!("GET {CLOCK_KEY}"), 3000).await;
+            if reply.as_ref().is_some_and(|reply| *reply == Value::Null || number(reply).is_some_and(|it| it < count)) {
+                world.find(
+                    Finding::Broken,
+                    format!("P1: node {former} reads {reply:?} from `{CLOCK_KEY}`, after {count} was acknowledged"),
+                );
+            }
+        });
     }
 
     /// Ends all faults, and waits until each replica has the primary's offset. It must then have the same data.
@@ -301,7 +379,10 @@ impl Stage {
             time::sleep(Duration::from_millis(5)).await;
         }
         let statuses: Vec<_> = self.world.nodes.iter().map(|node| Some(node.server()?.status())).collect();
-        self.world.find(Finding::Stuck, format!("the nodes do not reach one offset: {statuses:?}"));
+        self.world.find(
+            Finding::Stuck,
+            format!("the nodes do not reach one offset, or keep keys of another group: {statuses:?}"),
+        );
         None
     }
 
@@ -313,6 +394,10 @@ impl Stage {
             (group.is_whole() && !is_migrating).then_some(())?;
         }
         let nodes = [vec![self.primary()], self.replicas()].concat();
+        // A former owner, or the target of a migration that has failed, must give up the keys of the slot.
+        for other in self.world.nodes.iter().filter(|it| self.cluster.is_some() && !nodes.contains(&it.index)) {
+            Contents::read(&*other.server()?)?.1.keys().is_empty().then_some(())?;
+        }
         let servers: Vec<_> = nodes.iter().map(|node| self.world.nodes[*node].server()).collect::<Option<_>>()?;
         let place = || {
             let statuses: Vec<_> = servers.iter().map(|server| server.status()).collect();

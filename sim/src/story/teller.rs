@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::{core, time};
+use simurgh_log::Promise;
+use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::resp::decode::Value;
 
 use super::plot::{Frame, Plot, Turn};
 use crate::client::{SimClient, is_refusal};
-use crate::reference::{self, Account, Level, Ticket, Watch};
+use crate::reference::{self, Account, Level, Ticket, Watch, Weather};
 use crate::request::{self, Request};
 use crate::steering::steps;
 use crate::world::{Finding, SimWorld};
@@ -38,8 +40,7 @@ pub struct Teller {
     account: usize,
     database: usize,
     keys: Vec<Vec<u8>>,
-    /// No fault or event keeps a request waiting.
-    is_calm: bool,
+    weather: Weather,
 }
 
 #[derive(Default)]
@@ -67,13 +68,13 @@ pub async fn until_time(world: &SimWorld, node: usize, at_ms: i64) {
 }
 
 impl Teller {
-    pub fn new(world: &SimWorld, plot: &Plot, is_calm: bool) -> Self {
+    pub fn new(world: &SimWorld, plot: &Plot, weather: Weather) -> Self {
         Self {
             world: world.clone(),
             account: plot.account,
             database: plot.database,
             keys: plot.keys().to_vec(),
-            is_calm,
+            weather,
         }
     }
 
@@ -86,7 +87,7 @@ impl Teller {
         let mut connections: [Connection; 2] = Default::default();
         let mut others = Vec::new();
         for turn in turns {
-            if let Some(step) = turn.at_step {
+            if let Some(step) = turn.at_step.filter(|_| !turn.queues_early) {
                 steps::until(step).await;
             }
             let Some(owner) = self.with(|account| account.owner()) else { break };
@@ -136,7 +137,14 @@ impl Teller {
                 _ => vec![account.expect(&turn.commands, watch, false)],
             });
             let (requests, sent_ns) = (self.requests(turn), time::monotonic_ns());
-            let mut replies = self.exchange(connection.client.as_mut()?, &requests).await?;
+            let (client, mut replies) = (connection.client.as_mut()?, Vec::new());
+            if let Some(step) = turn.at_step.filter(|_| turn.queues_early) {
+                replies = self.exchange(client, &requests[..=turn.commands.len()]).await?;
+                steps::until(step).await;
+                // A new connection would have no transaction.
+                client.is_connected().then_some(())?;
+            }
+            replies.extend(self.exchange(client, &requests[replies.len()..]).await?);
             let awaited = turn.awaits.and_then(|_| replies.pop());
             let has_run = self.with(|account| units.iter().any(|unit| account.has_run(unit.clone())));
             let is_refused = replies.last().is_some_and(is_refusal);
@@ -147,13 +155,13 @@ impl Teller {
                     sent_ns,
                     answered_ns: time::monotonic_ns(),
                 });
-                self.with(|account| account.promise(Level::Acknowledged, position));
+                self.promise(node, Level::Acknowledged, position);
             }
             if !is_refused || has_run {
                 if turn.frame == Frame::Watch {
                     connection.watch = Some(self.with(|account| account.watch(self.world.nodes[node].clock().ms)));
                 } else if let Some(level) = turn.awaits.filter(|level| self.is_kept(*level, awaited.as_ref())) {
-                    self.with(|account| account.promise(level, connection.written));
+                    self.promise(node, level, connection.written);
                 }
                 return Some(());
             }
@@ -163,12 +171,40 @@ impl Teller {
         None
     }
 
+    /// P3: the node's log has come as far as the promise says. A crash right now would show the same, but seldom comes.
+    fn promise(&self, node: usize, level: Level, position: usize) -> Option<()> {
+        self.with(|account| account.promise(level, position));
+        let recorded = self.with(|account| account.log_position(node, position))?;
+        let server = self.world.nodes[node].server()?;
+        let log = server.store().log();
+        let promise = match level {
+            Level::Acknowledged if self.world.options.has_groups() => Promise::Quorum,
+            // Such a node promises more only while it switches files.
+            Level::Acknowledged
+                if *server.configuration().current().settings.text(ConfigKey::AppendFsync) == *b"deferred" =>
+            {
+                return None;
+            }
+            Level::Acknowledged => log.promise(None)?,
+            Level::Synced => Promise::Synced,
+            Level::Replicated => return None,
+        };
+        let kept = Some(log.kept(promise)).filter(|kept| *kept < recorded)?;
+        let key = self.keys[0].escape_ascii();
+        let what = format!(
+            "P3: a write of `{key}` ends at {recorded}, and is promised while the log is {promise:?} up to {kept}"
+        );
+        self.world.find(Finding::Broken, what);
+        None
+    }
+
     async fn exchange(&self, client: &mut SimClient, requests: &[Request]) -> Option<Vec<Value>> {
         // A machine without power is silent, and only the nodes of a group come back by themselves.
-        let may_stay_silent = self.world.options.scene.is_some() && !self.is_calm && !self.world.options.has_groups();
+        let may_stay_silent =
+            self.world.options.scene.is_some() && self.weather != Weather::Calm && !self.world.options.has_groups();
         let (patience, sent_ns) = (if may_stay_silent { PATIENCE / 10 } else { PATIENCE }, time::monotonic_ns());
         let replies = client.try_pipeline(requests, patience).await;
-        if self.is_calm && Duration::from_nanos(time::monotonic_ns() - sent_ns) >= patience {
+        if self.weather == Weather::Calm && Duration::from_nanos(time::monotonic_ns() - sent_ns) >= patience {
             self.world.find(Finding::Stuck, format!("a request on `{}` gets no reply", self.keys[0].escape_ascii()));
         }
         replies
@@ -226,7 +262,7 @@ impl Teller {
         let answered: Result<Vec<_>, _> = self.with(|account| {
             units.iter().for_each(|unit| account.end_unit(unit.clone()));
             let tickets = units.iter().cloned().flatten().enumerate();
-            tickets.map(|(place, ticket)| account.answer(ticket, reply_of(place), self.is_calm)).collect()
+            tickets.map(|(place, ticket)| account.answer(ticket, reply_of(place), self.weather)).collect()
         });
         answered.map_err(|what| self.world.find(Finding::Broken, what)).ok()?.into_iter().flatten().max()
     }

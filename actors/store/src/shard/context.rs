@@ -119,8 +119,8 @@ impl ShardContext {
         let result = change(shards.shard(index), &mut effects);
         report_fact(|| Removed {
             records: effects.runs().map(|(database, records)| (database, records.to_vec())).collect(),
-            policy: Some(live.config.max_memory_policy)
-                .filter(|_| live.config.max_memory_bytes > 0 || live.config.engine_max_bytes > 0),
+            policy: (live.config.max_memory_bytes > 0 || live.config.engine_max_bytes > 0)
+                .then_some(live.config.max_memory_policy),
         });
         committer.commit_change(live, &mut effects, shards, index);
         result

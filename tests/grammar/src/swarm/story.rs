@@ -154,6 +154,17 @@ impl StoryGenerator {
         words(&[b"HPEXPIREAT", &key, at_ms.to_string().as_bytes(), b"FIELDS", b"3", &field, b"f", b"g"])
     }
 
+    /// Lets a blocking request wait for half a second.
+    #[must_use]
+    pub fn with_long_wait(mut request: RequestWords) -> RequestWords {
+        if let Some(place) = request.iter().position(|word| word == b"BLOCK").filter(|at| at + 1 < request.len()) {
+            request[place + 1] = b"500".to_vec();
+        } else if let Some(seconds) = request.iter_mut().find(|word| word.starts_with(b"0.")) {
+            *seconds = b"0.5".to_vec();
+        }
+        request
+    }
+
     fn make(&mut self, family: &Family) -> RequestWords {
         loop {
             self.rules.scope_mut().subject = self.subject.kind;

@@ -56,8 +56,8 @@ impl Node {
         if !effects.has_records() {
             return None;
         }
-        report_fact(|| Recorded(effects.runs().flat_map(|(_, records)| records).copied().collect()));
         let position = self.store.log().append(core, effects, now_ms);
+        report_fact(|| Recorded { records: effects.runs().flat_map(|(_, run)| run).copied().collect(), position });
         if self.store.replication().is_replica() {
             self.note_local_writes(effects, shards);
         }
