@@ -48,9 +48,12 @@ pub(in crate::persistence) async fn missing_increment(folder: &DataFolder) -> Op
     if folder.log.status().stage != AofStage::On {
         return None;
     }
-    let name = folder.files.manifest().as_ref()?.increments().last()?.name.clone();
+    let last_name = || Some(folder.files.manifest().as_ref()?.increments().last()?.name.clone());
+    let name = last_name()?;
     let path = folder.location().path(&name);
-    folder.disk.length(&path).await.is_err_and(|error| error.kind() == ErrorKind::NotFound).then_some(path)
+    let is_missing = folder.disk.length(&path).await.is_err_and(|error| error.kind() == ErrorKind::NotFound);
+    // A checkpoint or a rewrite may have replaced it meanwhile.
+    (is_missing && last_name()? == name).then_some(path)
 }
 
 /// Whether the folder of the storage engine has been deleted. Writes are refused from then on, until a restart.
