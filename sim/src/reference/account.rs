@@ -309,17 +309,35 @@ impl Account {
         Ok(())
     }
 
-    /// The node has recorded an atom that ends at `log_position` or before.
+    /// The node has recorded an atom that ends at `log_position` or before. Without `has_write` it only deletes, as any client may
+    /// who meets an expired key.
     ///
     /// P7: a transaction or script is one atom of the stream, so that no copy can end in its middle.
-    pub(super) fn record_atom(&mut self, node: usize, log_position: u64) -> Verdict {
+    pub(super) fn record_atom(&mut self, node: usize, key: &[u8], log_position: u64, has_write: bool) -> Verdict {
         let Some(tenure) = self.tenure.filter(|_| self.is_held_by(node)) else { return Ok(()) };
+        if !has_write && self.running.is_none() {
+            self.forget_expired(key);
+        }
         let unrecorded = self.states[1..].iter_mut().rev().take_while(|state| state.recorded.is_none());
         unrecorded.for_each(|state| state.recorded = Some((tenure, log_position)));
-        let is_second = self.running.as_mut().is_some_and(|(_, has_atom)| std::mem::replace(has_atom, true));
+        let is_second =
+            has_write && self.running.as_mut().is_some_and(|(_, has_atom)| std::mem::replace(has_atom, true));
         require(!is_second || self.is_dumped, || {
             format!("P7: a transaction or script on `{}1` is recorded in parts", self.prefix)
         })
+    }
+
+    /// WATCH and commands without keys remove an expired key too. The clock of a later primary may be behind.
+    fn forget_expired(&mut self, key: &[u8]) {
+        let now_ms = time::wall_ms();
+        let Some(last) = self.calls.last().filter(|_| self.states[self.position()].contents.has_expired(now_ms)) else {
+            return;
+        };
+        if let Some(call) = Call::of(vec![b"EXISTS".to_vec(), key.to_vec()], last.database, now_ms, &last.settings) {
+            self.keyspace.run(&call);
+            self.calls.push(call);
+            self.note_state(now_ms, true);
+        }
     }
 
     /// Where the log of this node has the change that has led to a position.
@@ -413,6 +431,8 @@ impl Account {
         self.running = None;
         let Some(last) = self.calls.last().cloned() else { return Ok(()) };
         if self.owner() != Some(node) && !self.is_held_by(node) {
+            // The director may not know yet that this node has taken over.
+            self.is_void |= policy.is_some();
             return Ok(());
         }
         let now_ms = time::wall_ms();

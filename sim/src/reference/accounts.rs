@@ -105,11 +105,14 @@ fn note_recorded(world: &SimWorld, node: usize, Recorded { records, position }: 
         if words[0] == b"MULTI" || words[0] == b"EXEC" {
             is_in_transaction = words[0] == b"MULTI";
         }
-        named.extend(request::keys_of(&words).into_iter().filter_map(|key| Some((number_of(key)?, key.to_vec()))));
+        let is_write = !["DEL", "UNLINK", "HDEL"].iter().any(|name| words[0] == name.as_bytes());
+        for (number, key) in request::keys_of(&words).into_iter().filter_map(|key| Some((number_of(key)?, key))) {
+            named.entry(number).or_insert_with(|| (key.to_vec(), false)).1 |= is_write;
+        }
         if !is_in_transaction {
-            std::mem::take(&mut named)
-                .values()
-                .for_each(|key| tell(world, key, |account| account.record_atom(node, *position)));
+            for (key, has_write) in std::mem::take(&mut named).into_values() {
+                tell(world, &key, |account| account.record_atom(node, &key, *position, has_write));
+            }
         }
     }
 }

@@ -13,6 +13,8 @@ use crate::world::promises::{Promise, PromiseKind, Survives};
 
 /// Not 0, so that a forgotten SELECT shows.
 const DATABASE: u64 = 1;
+/// A replica answers nothing during a full sync, which may never end while its engine fails every fifth batch.
+const LOAD_PATIENCE_NS: u64 = 20_000_000_000;
 
 pub fn client_of(node: usize) -> SimClient {
     SimClient::of(node).in_database(DATABASE)
@@ -20,7 +22,11 @@ pub fn client_of(node: usize) -> SimClient {
 
 /// Reads a node, trying until it answers, and judges what it shows.
 pub async fn observe(history: &GroupHistory, node: usize, client: &mut SimClient) -> Observation {
+    let patience_end_ns = time::monotonic_ns() + LOAD_PATIENCE_NS;
     loop {
+        if time::monotonic_ns() > patience_end_ns {
+            history.world.spare_engines(true);
+        }
         let reply = client.ask("MULTI;INFO server stats replication;GET left;GET right;EXEC").await;
         if let Ok(Value::Array(items)) = reply
             && let [info, left, right] = &items[..]

@@ -214,14 +214,24 @@ async fn move_by_keys(stage: &Stage, cast: &Cast, random: &mut SeededRandom) -> 
     });
     let set_slot = async |node: usize, state: &str, other: usize| {
         let order = format!("CLUSTER SETSLOT {slot} {state} {}", cluster.nodes.id_of(other));
-        let reply = cluster.nodes.order(node, &order).await.map(|reply| text(&reply));
-        if reply.as_deref() != Some("OK") {
-            stage.world.find(Finding::Stuck, format!("node {node} answers {order} with {reply:?}"));
+        let mut reply = None;
+        // The node may not have heard of the other group's last election yet.
+        for _ in 0..100 {
+            reply = cluster.nodes.order(node, &order).await.map(|reply| text(&reply));
+            match reply.as_deref() {
+                Some("OK") => return Some(()),
+                // A migration that an earlier round has ordered may begin only now.
+                Some(error) if error.contains("being migrated") || error.contains("already the owner") => return None,
+                _ => pause(50).await,
+            }
         }
+        stage.world.find(Finding::Stuck, format!("node {node} answers {order} with {reply:?}"));
+        None
     };
-    set_slot(target, "IMPORTING", source).await;
-    set_slot(source, "MIGRATING", target).await;
-    let mut client = SimClient::of(source);
+    set_slot(target, "IMPORTING", source).await?;
+    set_slot(source, "MIGRATING", target).await?;
+    // An asynchronous source that lost its deletions in a later round would keep those keys.
+    let mut client = stage.world.with_quorum(SimClient::of(source));
     for database in 0..DATABASES {
         let listing = format!("SELECT {database};CLUSTER GETKEYSINSLOT {slot} {}", random.between(5, 20));
         while let Value::Array(keys) = try_ask(&mut client, &listing, 20_000).await?
@@ -236,9 +246,8 @@ async fn move_by_keys(stage: &Stage, cast: &Cast, random: &mut SeededRandom) -> 
             }
         }
     }
-    set_slot(target, "NODE", target).await;
-    set_slot(source, "NODE", target).await;
-    Some(())
+    set_slot(target, "NODE", target).await?;
+    set_slot(source, "NODE", target).await
 }
 
 async fn switch_over(stage: &Stage, cast: &Cast) {

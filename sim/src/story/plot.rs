@@ -24,6 +24,10 @@ const LATE_MS: i64 = 9_000_000_000_123;
 /// The time that a story gives its first commands, before their key expires.
 const FIRST_COMMANDS_MS: i64 = 10;
 
+/// They must not disturb the transaction that they stand in.
+const BYSTANDERS: [&str; 8] =
+    ["RANDOMKEY", "SCAN 0", "KEYS none", "DBSIZE", "PUBLISH channel text", "UNWATCH", "WAIT 0 0", "EVAL return 0"];
+
 /// How the commands of a turn are wrapped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Frame {
@@ -45,6 +49,8 @@ pub struct Turn {
     pub at_ms: i64,
     /// The step of the event before which it is not sent.
     pub at_step: Option<u64>,
+    /// A command without keys, which a transaction has behind its first command.
+    pub bystander: Option<&'static str>,
     /// Only the EXEC of a transaction waits for that step.
     pub queues_early: bool,
     /// With this, it has a connection of its own, and the next turn follows after so many milliseconds.
@@ -61,6 +67,7 @@ impl Turn {
             commands,
             at_ms: 0,
             at_step: None,
+            bystander: None,
             queues_early: false,
             head_start_ms: None,
             awaits: None,
@@ -271,7 +278,9 @@ impl Plot {
             Framing::Transaction => Frame::Transaction,
             Framing::Script => *self.random.pick(&[Frame::Script, Frame::Script, Frame::ScriptInTransaction]),
         };
+        let bystander = (frame == Frame::Transaction && self.random.chance(2)).then(|| *self.random.pick(&BYSTANDERS));
         let join = |turns: &[Turn]| Turn {
+            bystander,
             at_ms: turns[0].at_ms,
             ..Turn::of(frame, turns.iter().flat_map(|turn| turn.commands.clone()).collect())
         };

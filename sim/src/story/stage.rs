@@ -22,7 +22,7 @@ use crate::reference::{self, Level, Tenure};
 use crate::settings::{self, PersistenceSettings, persistence_settings};
 use crate::world::node::host_and_port;
 use crate::world::process::{PATIENCE, Process};
-use crate::world::{Finding, SimWorld};
+use crate::world::{Finding, SimNode, SimWorld};
 
 /// The director's own key. In cluster mode all stories have its hash tag.
 pub const CLOCK_KEY: &str = "{a}clock";
@@ -307,9 +307,10 @@ impl Stage {
         }
         let mut values = self.plain.lock()[node].settings.clone();
         settings::set(&mut values, ConfigKey::ReplicaOf, &host_and_port(parent));
-        let mut process = self.world.start(place, values);
+        let (injected, mut process) = (place.platter.injected(), self.world.start(place, values));
         match place.serving(&mut process).await {
             Ok(()) => self.plain.lock()[node].process = Some(process),
+            Err(_) if place.platter.injected() > injected => self.world.crash(place, Crash::Kill),
             Err(outcome) => self.world.find(Finding::Broken, format!("node {node} does not start: {outcome:?}")),
         }
     }
@@ -378,21 +379,28 @@ impl Stage {
             }
             time::sleep(Duration::from_millis(5)).await;
         }
-        let statuses: Vec<_> = self.world.nodes.iter().map(|node| Some(node.server()?.status())).collect();
-        self.world.find(
-            Finding::Stuck,
-            format!("the nodes do not reach one offset, or keep keys of another group: {statuses:?}"),
-        );
+        let describe = |node: &SimNode| {
+            let (status, contents) = Contents::read(&*node.server()?)?;
+            Some(format!("offset {} with {} keys", status.offset, contents.keys().len()))
+        };
+        let nodes: Vec<_> = self.world.nodes.iter().map(describe).collect();
+        let what = if self.is_migrating() {
+            "a migration does not end"
+        } else {
+            "the nodes do not reach one offset, or keep keys of another group"
+        };
+        self.world.find(Finding::Stuck, format!("{what}: {nodes:?}"));
         None
+    }
+
+    fn is_migrating(&self) -> bool {
+        let map = self.cluster.as_ref().and_then(|cluster| cluster.state().map.clone());
+        map.is_some_and(|map| map.running_migrations().next().is_some())
     }
 
     /// `None` while they are not at one offset.
     fn compare_replicas(&self) -> Option<()> {
-        if let Some(group) = &self.group {
-            let is_migrating =
-                group.state().nodes[self.primary()].view.as_ref()?.map.as_ref()?.running_migrations().next().is_some();
-            (group.is_whole() && !is_migrating).then_some(())?;
-        }
+        (self.group.as_ref().is_none_or(|group| group.is_whole()) && !self.is_migrating()).then_some(())?;
         let nodes = [vec![self.primary()], self.replicas()].concat();
         // A former owner, or the target of a migration that has failed, must give up the keys of the slot.
         for other in self.world.nodes.iter().filter(|it| self.cluster.is_some() && !nodes.contains(&it.index)) {

@@ -139,13 +139,17 @@ impl Teller {
             let (requests, sent_ns) = (self.requests(turn), time::monotonic_ns());
             let (client, mut replies) = (connection.client.as_mut()?, Vec::new());
             if let Some(step) = turn.at_step.filter(|_| turn.queues_early) {
-                replies = self.exchange(client, &requests[..=turn.commands.len()]).await?;
+                let queued = turn.commands.len() + usize::from(turn.bystander.is_some());
+                replies = self.exchange(client, &requests[..=queued]).await?;
                 steps::until(step).await;
                 // A new connection would have no transaction.
                 client.is_connected().then_some(())?;
             }
             replies.extend(self.exchange(client, &requests[replies.len()..]).await?);
             let awaited = turn.awaits.and_then(|_| replies.pop());
+            if let Some(Value::Array(results)) = replies.last_mut().filter(|_| turn.bystander.is_some()) {
+                results.remove(1);
+            }
             let has_run = self.with(|account| units.iter().any(|unit| account.has_run(unit.clone())));
             let is_refused = replies.last().is_some_and(is_refusal);
             if let Some(position) = self.judge(turn.frame, &units, &replies) {
@@ -219,7 +223,10 @@ impl Teller {
         let queued = |requests| [vec![request::parse("MULTI")], requests, vec![request::parse("EXEC")]].concat();
         let mut requests = match turn.frame {
             Frame::Plain => turn.commands.clone(),
-            Frame::Transaction => queued(turn.commands.clone()),
+            Frame::Transaction => {
+                let (first, later) = turn.commands.split_at(turn.commands.len().min(1));
+                queued([first, turn.bystander.map(request::parse).as_slice(), later].concat())
+            }
             Frame::Script => script(),
             Frame::ScriptInTransaction => queued(script()),
             Frame::Watch => vec![[vec![b"WATCH".to_vec()], self.keys.clone()].concat()],
