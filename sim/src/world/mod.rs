@@ -249,6 +249,7 @@ impl SimWorld {
     /// Reports a finding. A stall after an earlier finding is not reported.
     pub fn find(&self, finding: Finding, what: String) {
         self.trace.note("judge", format_args!("{finding:?}: {what}"));
+        #[cfg(madsim)]
         crate::explanation::note_finding(time::monotonic_ns());
         let mut shared = self.shared();
         if finding == Finding::Broken || shared.findings.is_empty() {

@@ -2,7 +2,7 @@
 
 use super::choice::Choice;
 use super::claim::slots_of;
-use super::gathering::{Asked, Patience, ask_primary, gather};
+use super::gathering::{Asked, Patience, ask_for_part, gather};
 use super::part::{Body, Round, Terms, ask_here};
 use super::wire::{self, Question, Share};
 use crate::access::Failure;
@@ -173,7 +173,7 @@ impl Coordinator {
         }
         let encoded = wire::encode(&question);
         let words = [vec![&encoded[..]], query.words.to_vec()].concat();
-        Ok(wire::decode(&ask_primary(node, Some(query.client.core()), group, ("FT._PART", &words)).await?)?)
+        ask_for_part(node, query.client.core(), group, ("FT._PART", &words)).await
     }
 
     /// While slots move, a replica may have deleted keys before it learns of their new owner. So it leaves its part to the primary.

@@ -191,6 +191,23 @@ pub(crate) fn primary_of(view: &GroupView, group: GroupId) -> Option<HostPort> {
     (primary == view.own_id || view.target_in(group).is_some()).then(|| map.nodes[&primary].address.for_clients())
 }
 
+/// Asks a group's primary for its part of a query, on a connection of this core's pool.
+pub(crate) async fn ask_for_part<Body: serde::de::DeserializeOwned>(
+    node: &Node,
+    core: usize,
+    group: GroupId,
+    request: (&str, &[&[u8]]),
+) -> Result<Response<Body>, String> {
+    let response = super::wire::decode(&ask_primary(node, Some(core), group, request).await?)?;
+    // A stale name may have led this connection to another node, which would never serve the slots.
+    if matches!(&response, Response::Served(Slots(served), _) if served.is_empty())
+        && let Some(address) = node.group().view().and_then(|view| primary_of(&view, group))
+    {
+        node.peers().of_core(core).take(&address);
+    }
+    Ok(response)
+}
+
 /// Sends a command to a group's primary. It gives up when that node is down or no longer the primary.
 pub(crate) async fn ask_primary(
     node: &Node,

@@ -2,7 +2,7 @@
 
 use super::choice::Choice;
 use super::claim::Claim;
-use super::gathering::{Asked, ask_primary, gather};
+use super::gathering::{Asked, ask_for_part, gather};
 use super::part::send_part;
 use super::wire::{self, Response, Share, Slots};
 use crate::access::{Access, Failure};
@@ -60,8 +60,7 @@ impl Coordinator {
                     words.insert(REDUCED_AT, REDUCED);
                 }
                 words.insert(0, &question);
-                let reply = ask_primary(node, Some(self.core), group, ("TS._PART", &words)).await?;
-                Ok(wire::decode(&reply)?)
+                ask_for_part(node, self.core, group, ("TS._PART", &words)).await
             })
         };
         Ok(gather(node, slots, false, &ask).await?.ok_or(CommandError::ClusterDown)?)
