@@ -24,7 +24,7 @@ jobs:
           seed=$((10000000000 + GITHUB_RUN_NUMBER * 1000000))
           status=0
           while [ "$SECONDS" -lt 3600 ]; do
-            target/sim/debug/simurgh-sim run --seeds "$seed..$((seed + 364))" --jobs "$(nproc)" || status=$?
-            seed=$((seed + 364))
+            target/sim/debug/simurgh-sim run --seeds "$seed..$((seed + 616))" --jobs "$(nproc)" || status=$?
+            seed=$((seed + 616))
           done
           exit "$status"

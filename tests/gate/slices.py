@@ -94,8 +94,8 @@ def simulator(plan: Plan) -> Iterator[Stage]:
     simulated = "sim/ protocol/ actors/node/ actors/store/ actors/log/ storage/keyspace/"
     yield simulating("simulator", swarm, about=simulated)
     for name, scenario, seeds, about in [
-        # Any 91 seeds in a row have each pair of the parts of a story.
-        ("stories", "stories", plan.seeds(91, 9100), f"{simulated} {COMMANDS}"),
+        # Any 154 seeds in a row have each pair of the parts of a story.
+        ("stories", "stories", plan.seeds(154, 15_400), f"{simulated} {COMMANDS}"),
         ("faults", "mixed --with faults", plan.seeds(150, 5000), simulated),
         ("replication", "replication", plan.seeds(25, 10_000), REPLICATION),
         ("group", "group", plan.seeds(88, 40_000), GROUPS),
