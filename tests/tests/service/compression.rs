@@ -187,15 +187,20 @@ fn data_shrinks_by_default_and_stays_so_after_a_rewrite_a_restart_and_a_sync() {
     wait_for_a_third(&mut client);
     run_background_job(&mut client, "BGREWRITEAOF");
     write_orders(&mut client, 0..ORDERS, "paid");
-    assert!(info_number(&mut client, "used_memory_dataset") < saved_bytes(&mut client), "no walk is needed");
+    let bytes = info_number(&mut client, "used_memory_dataset");
+    assert!(bytes < saved_bytes(&mut client), "no walk is needed");
     let digest = ask(&mut client, "DEBUG DIGEST");
     server.kill();
     server.launch().unwrap();
     let port = server.address.port().to_string();
     let replica = start(&["--enable-debug-command", "yes", "--replicaof", "127.0.0.1", &port]);
     wait_for_info(&mut connect(&replica), "master_link_status", "up");
+    wait_for_a_third(&mut connect(&replica));
+    // A restart learns from the old values and then replays the new ones, as the server did before.
     for mut client in [connect(&replica), connect(&server)] {
-        wait_for_a_third(&mut client);
+        wait_until("the data is as small as before", || {
+            info_number(&mut client, "used_memory_dataset") < bytes + bytes / 10
+        });
         assert_eq!(ask(&mut client, "DEBUG DIGEST"), digest);
     }
     let mut client = connect(&server);
