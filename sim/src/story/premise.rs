@@ -197,7 +197,7 @@ mod tests {
     #[test]
     fn each_command_that_writes_a_key_has_its_story() {
         /// Only nodes send these.
-        const INTERNAL: [&str; 0] = [];
+        const INTERNAL: [&str; 2] = ["plugin.patch", "restore-asking"];
         let told: BTreeSet<_> = commands().into_iter().map(|(name, _)| name).collect();
         let writes = request::rows().filter(|spec| {
             matches!(spec.command, Some(Command::Data(_)))
