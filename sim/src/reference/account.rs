@@ -277,6 +277,9 @@ impl Account {
         // An inexact trim of a stream stops between two blocks, and each copy has cut its own.
         self.is_void |= self.has_moved && executed.words.iter().any(|word| word == b"~");
         let got = executed.reply.as_deref().map(whole_reply);
+        // The reference has no index, and other clients may have made the one that a story names.
+        let name = Command::Data(executed.command).spec().name.to_ascii_lowercase();
+        self.is_void |= name.starts_with("ft.") && !name.starts_with("ft.sug") && !matches!(got, Some(Value::Error(_)));
         if self.is_void || got.as_ref().is_some_and(is_refusal) {
             return Ok(());
         }

@@ -288,7 +288,10 @@ async fn flush(stage: &Stage, node: usize, random: &mut SeededRandom) {
         _ => format!("SELECT {database};FLUSHDB {}", random.pick(&["SYNC", "ASYNC"])),
     };
     stage.world.note_event(&stage.world.nodes[node], &format!("gets {order}"), None);
+    // FLUSHALL calls a snapshot off.
+    *stage.cancels.lock() += 1;
     let reply = try_ask(&mut stage.world.with_quorum(SimClient::of(node)), &order, 600).await;
+    *stage.cancels.lock() += 1;
     if matches!(reply, Some(Value::Simple(_))) {
         reference::each(&stage.world, |_, account| {
             account.acknowledge_flush();

@@ -80,6 +80,10 @@ impl Round {
         let mut events = vec![if scene.topology == Topology::Cluster { Event::Migration } else { scene.event }];
         events.push(*random.pick(&fitting));
         events.drain(..usize::from(events[0] == events[1] || random.chance(3)));
+        // Both give orders to the same replica, which would make two primaries.
+        if scene.topology == Topology::Replicas && events.contains(&Event::FullSync) {
+            events.retain(|event| *event != Event::Switchover);
+        }
         if events.contains(&Event::KeyByKey) {
             events = vec![Event::KeyByKey];
         }
@@ -97,10 +101,9 @@ impl Round {
         }
     }
 
-    /// Outside a group, a change of roles or a full sync that meets the other or a fault may leave any node as the primary.
+    /// Outside a group, a fault in the middle of a change of roles or of a full sync may leave any node as the primary.
     fn may_lose_all(&self) -> bool {
-        let count = self.events.iter().filter(|event| matches!(event, Event::Switchover | Event::FullSync)).count();
-        count > 1 || (count == 1 && self.fault.is_some())
+        self.fault.is_some() && self.events.iter().any(|event| matches!(event, Event::Switchover | Event::FullSync))
     }
 }
 
