@@ -280,6 +280,9 @@ impl Account {
         // The reference has no index, and other clients may have made the one that a story names.
         let name = Command::Data(executed.command).spec().name.to_ascii_lowercase();
         self.is_void |= name.starts_with("ft.") && !name.starts_with("ft.sug") && !matches!(got, Some(Value::Error(_)));
+        // A pattern that names no key leaves a set in the order of the node's own hash.
+        let is_unsorted = |pair: &[Vec<u8>]| pair[0].eq_ignore_ascii_case(b"BY") && !pair[1].contains(&b'*');
+        self.is_void |= name.starts_with("sort") && executed.words.windows(2).any(is_unsorted);
         if self.is_void || got.as_ref().is_some_and(is_refusal) {
             return Ok(());
         }

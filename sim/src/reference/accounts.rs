@@ -58,7 +58,7 @@ fn tell(world: &SimWorld, key: &[u8], act: impl FnOnce(&mut Account) -> Verdict)
 
 /// Follows the nodes of the world from now on.
 pub fn watch(world: &SimWorld) {
-    let world = world.clone();
+    let (world, mut epochs) = (world.clone(), BTreeMap::new());
     sim_hooks::add_judge(move |fact| {
         let Some(node) = world.nodes.iter().position(|node| node.machine.is_current()) else { return };
         if let Some(executed) = fact.downcast_ref() {
@@ -67,8 +67,13 @@ pub fn watch(world: &SimWorld) {
             note_removed(&world, node, removed);
         } else if let Some(recorded) = fact.downcast_ref() {
             note_recorded(&world, node, recorded);
-        } else if let Some(GroupFact::Serves { slots, .. }) = fact.downcast_ref() {
-            note_served(node, slots.clone());
+        } else if let Some(GroupFact::Serves { epoch, group, slots }) = fact.downcast_ref() {
+            // A primary that was frozen goes on in its old epoch for a moment.
+            let newest = epochs.entry(*group).or_insert(*epoch);
+            if *epoch >= *newest {
+                *newest = *epoch;
+                note_served(node, slots.clone());
+            }
         } else if fact.is::<Demoted>() {
             end_tenure(node);
         }
