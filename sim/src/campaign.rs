@@ -82,7 +82,8 @@ impl CampaignPlan {
 
     /// Runs one seed to its end, in a process of its own.
     pub fn one(&self, seed: u64) -> anyhow::Result<Output> {
-        self.one_with(seed, &["--counts"])
+        // A user's workload has a report of its own.
+        self.one_with(seed, if self.scenario == Scenario::Custom { &[] } else { &["--counts"] })
     }
 
     /// Runs a failing seed again, and prints its report. Only that run pays for the record of all requests.
