@@ -19,7 +19,9 @@ fuzz_target!(|input: (Vec<&[u8]>, Vec<Vec<u8>>, &[u8])| {
         let has_phrase = |record: &&Vec<u8>| record.windows(phrase.len()).any(|window| window == phrase);
         assert!(records.iter().filter(has_phrase).count() >= SHARERS_MIN);
     }
-    for text in records.iter().map(Vec::as_slice).chain([text]) {
+    // Only a long text has lanes.
+    let long = [&records.concat(), text].concat();
+    for text in records.iter().map(Vec::as_slice).chain([text, &long[..long.len().min(20_000)]]) {
         let mut coded = Vec::new();
         assert!(codebook.encode(text, 3 * text.len(), &mut coded));
         let mut decoded = vec![0; text.len() + SLACK];

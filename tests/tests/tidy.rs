@@ -20,7 +20,7 @@ enum Uses {
 const FLOORS: &[(&str, &str, Uses)] = &[
     ("simurgh-protocol", "protocol", Uses::AllBelow),
     ("simurgh-processor", "storage/processor", Uses::Only(&[])),
-    ("simurgh-phrases", "storage/phrases", Uses::Only(&[])),
+    ("simurgh-phrases", "storage/phrases", Uses::Only(&["simurgh-processor"])),
     ("simurgh-engines", "storage/engines", Uses::Only(&[])),
     ("simurgh-extension", "storage/types/extension", Uses::Only(&["simurgh-protocol"])),
     ("simurgh-sketches", "storage/types/sketches", Uses::Only(&["simurgh-extension"])),

@@ -78,16 +78,24 @@ impl Encoder {
         size_of_val(&*self.symbols) + size_of_val(&*self.phrases)
     }
 
-    /// Returns the number of bytes, unless `out` is full.
+    /// May leave up to `spare` bytes at the end of the text. Returns how many it has written and left, unless `out` is full.
     #[inline]
-    pub fn write(&self, dictionary: &Dictionary, mut text: &[u8], mut out: BitWriter<'_>) -> Option<usize> {
+    pub fn write(
+        &self,
+        dictionary: &Dictionary,
+        mut text: &[u8],
+        spare: usize,
+        mut out: BitWriter<'_>,
+    ) -> Option<(usize, usize)> {
         let mut context = Context::Open;
         let mut successor = NONE;
         loop {
             self.write_bytes(dictionary, &mut text, &mut context, &mut out)?;
+            if text.len() <= spare {
+                return Some((out.finish()?, text.len()));
+            }
             let Some((number, length)) = dictionary.longest(text, successor) else {
-                let Some(byte) = text.split_off_first() else { return out.finish() };
-                self.symbols.add(*byte, &mut context, &mut out);
+                self.symbols.add(*text.split_off_first()?, &mut context, &mut out);
                 continue;
             };
             let phrase = self.phrases[usize::from(number)];

@@ -32,6 +32,7 @@ mod decoder;
 mod dictionary;
 mod encoder;
 mod huffman;
+mod lanes;
 mod repeats;
 mod sample;
 mod training;

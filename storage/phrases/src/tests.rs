@@ -75,6 +75,15 @@ fn runs_and_periods_are_learned() {
     }
 }
 
+#[test]
+fn a_text_comes_back_at_each_length_where_lanes_begin_or_end() {
+    let codebook = learned(&Vec::from_iter((0..100).map(session)));
+    let text = Vec::from_iter((0..400).flat_map(session));
+    for length in (1020..1030).chain(65_533..65_538) {
+        assert_comes_back(&codebook, &text[..length]);
+    }
+}
+
 /// Texts of few letters, so that they share much.
 fn texts(count: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Vec<u8>>> {
     let part = prop::sample::select(vec![&b"\0"[..], b"\0\0\0\0", b"a", b"\xff", b"abcdefghijk", b"Z9 ", &[b'q'; 130]]);
@@ -94,6 +103,19 @@ proptest! {
             let sharers = records.iter().filter(|record| record.windows(phrase.len()).any(|it| it == phrase));
             prop_assert!(sharers.count() >= SHARERS_MIN);
         }
+    }
+
+    #[test]
+    fn a_long_text_comes_back_from_its_lanes(
+        records in texts(0..80),
+        similar in texts(8..40),
+        other in prop::collection::vec(any::<u8>(), 0..1500),
+    ) {
+        let codebook = learned(&records);
+        // The lanes end far apart if some have only phrases, and others only rare bytes.
+        let text = [similar.concat(), other].concat();
+        assert_comes_back(&codebook, &text);
+        assert_comes_back(&codebook, &Vec::from_iter(text.iter().rev().copied()));
     }
 
     #[test]

@@ -16,8 +16,8 @@ const PHRASES_MAX: usize = RANKS * 3 / 4;
 const CANDIDATES_MAX: usize = 4 * PHRASES_MAX;
 /// A later round looks at what the phrases so far have left.
 const ROUNDS: usize = 2;
-/// What a use of a phrase must save beside its code: the symbol before that, and enough for the time of its search.
-const SYMBOL_BITS: usize = 4;
+/// What a use of a phrase must save beside its code: the symbol before that, and enough for the time of its search and its copy.
+const SYMBOL_BITS: usize = 8;
 
 /// A phrase where the sample uses it.
 #[derive(Clone, Copy)]

@@ -12,7 +12,7 @@ pub fn with_best_instructions<R>(work: impl FnOnce() -> R) -> R {
     work()
 }
 
-/// The proof that the processor has AVX2, and F16C and POPCNT, which came before it.
+/// The proof that the processor has AVX2, and BMI, F16C and POPCNT, which came with it or before.
 #[cfg(target_arch = "x86_64")]
 #[derive(Clone, Copy, Debug)]
 pub struct Avx2(());
@@ -31,6 +31,8 @@ mod x86 {
         #[inline(always)]
         pub fn detect() -> Option<Self> {
             let has_all = is_x86_feature_detected!("avx2")
+                && is_x86_feature_detected!("bmi1")
+                && is_x86_feature_detected!("bmi2")
                 && is_x86_feature_detected!("f16c")
                 && is_x86_feature_detected!("popcnt");
             has_all.then_some(Self(()))
@@ -39,7 +41,7 @@ mod x86 {
         /// Runs `work`, compiled for these instructions as far as it is inlined.
         #[inline(always)]
         pub fn run<R>(self, work: impl FnOnce() -> R) -> R {
-            #[target_feature(enable = "avx2,f16c,popcnt")]
+            #[target_feature(enable = "avx2,bmi1,bmi2,f16c,popcnt")]
             fn wide<R>(work: impl FnOnce() -> R) -> R {
                 work()
             }
