@@ -69,8 +69,8 @@ pub struct Stage {
     pub cluster: Option<Arc<SimCluster>>,
     /// How often an operator has called an event off.
     pub cancels: Lock<usize>,
-    /// When the last frozen node goes on. Until then its view is stale, and may cause an election.
-    thaw_ns: Lock<u64>,
+    /// When the last node that was frozen or cut off returns. Until then the views are stale, and an election may be ahead.
+    return_ns: Lock<u64>,
     plain: Lock<Vec<PlainNode>>,
     /// The primary that has last taken a write of the director.
     last_served: Lock<usize>,
@@ -127,7 +127,7 @@ impl Stage {
             group,
             cluster,
             cancels: Lock::new(0),
-            thaw_ns: Lock::new(0),
+            return_ns: Lock::new(0),
             plain: Lock::new(plain),
             last_served: Lock::new(0),
         })
@@ -228,10 +228,12 @@ impl Stage {
     fn disturb(&self, fault: Fault, node: usize, random: &mut SeededRandom) {
         let place = self.world.nodes[node].clone();
         let ms = if self.group.is_some() && random.chance(2) { ABSENCE_MS } else { random.between(5, 100) };
+        if fault != Fault::Reset {
+            *self.return_ns.lock() = time::monotonic_ns() + ms * 1_000_000;
+        }
         if fault == Fault::Freeze {
             self.world.note_event(&place, &format!("gets SIGSTOP for {ms} ms"), None);
             place.machine.pause();
-            *self.thaw_ns.lock() = time::monotonic_ns() + ms * 1_000_000;
             return core::spawn(async move {
                 time::sleep(Duration::from_millis(ms)).await;
                 place.machine.resume();
@@ -368,11 +370,11 @@ impl Stage {
 
     /// Ends all faults, and waits until each replica has the primary's offset. It must then have the same data.
     pub async fn until_level(&self) -> Option<()> {
-        wires::heal();
-        let thaw_ns = *self.thaw_ns.lock();
-        if let Some(ns) = thaw_ns.checked_sub(time::monotonic_ns()) {
+        let return_ns = *self.return_ns.lock();
+        if let Some(ns) = return_ns.checked_sub(time::monotonic_ns()) {
             time::sleep(Duration::from_nanos(ns) + Duration::from_millis(200)).await;
         }
+        wires::heal();
         let end_ns = time::monotonic_ns() + RECOVERY_MS * 1_000_000;
         if let Some(group) = &self.group {
             group.until_whole().await.then_some(())?;
