@@ -153,6 +153,16 @@ fn a_stream_with_unused_producers_stays_readable_when_it_is_dropped_twice() {
 }
 
 #[test]
+fn a_stream_keeps_the_usual_limits_that_it_was_given_on_a_node_with_others() {
+    let (_server, mut client) = start_engine(&["--stream-idmp-duration", "1"]);
+    ask_ok(&mut client, "XADD events 1-1 n 1");
+    ask_ok(&mut client, "XCFGSET events IDMP-DURATION 100");
+    cool(&mut client);
+    let info = ask(&mut client, "XINFO STREAM events");
+    assert!(info.contains("idmp-duration, 100"), "{info}");
+}
+
+#[test]
 fn the_replies_of_a_string_in_pages_share_one_copy_until_it_changes() {
     let (server, mut client) = start_engine(&[]);
     let text = "x".repeat(8_000_000);
