@@ -40,6 +40,9 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+/// More than the first lines that this server adds to a foreign increment.
+const START_ROOM_BYTES: u64 = 1024;
+
 /// The append-only file, ready for new records.
 pub(crate) struct RecoveredAof {
     pub file: LogFile,
@@ -262,7 +265,8 @@ async fn open(
 ) -> Result<RecoveredAof, RecoveryError> {
     let (disk, folder, prefix) = (store.disk.as_ref(), place.folder.as_str(), place.prefix.as_str());
     let (is_continued, end, sealer) = (found.is_continued(), found.end, found.sealer(&manifest));
-    let follows_foreign = found.sealer.is_none() && manifest.increments().len() > 1;
+    let is_foreign = found.sealer.is_none();
+    let follows_foreign = is_foreign && manifest.increments().len() > 1;
     let mut stream = found.origin.after_files(&manifest, sealer.position(), is_continued);
     if let Some(last) = manifest.increments().last() {
         let path = place.path(&last.name);
@@ -270,6 +274,10 @@ async fn open(
         disk.sync_directory(folder).await.map_err(disk_error(folder))?;
         if let Some(end) = end {
             settle(disk, &mut file, &path, &end).await?;
+        }
+        if is_foreign {
+            // A power loss may leave any bytes where a file has just grown. Without a seal before them, they would count as damage.
+            disk.truncate(&path, file.length() + START_ROOM_BYTES).await.map_err(disk_error(&path))?;
         }
         if follows_foreign && file.length() == 0 {
             // A start line at the very front claims to continue the increment before, which may be empty.
@@ -279,6 +287,9 @@ async fn open(
         }
         if !is_continued {
             write_start(&mut file, &sealer, &path).await?;
+        }
+        if is_foreign {
+            disk.truncate(&path, file.length()).await.map_err(disk_error(&path))?;
         }
         let earlier = manifest.data_files().filter(|file| file.name != last.name);
         let earlier_bytes = bytes_of(disk, earlier, |name| place.path(name)).await?;

@@ -179,7 +179,8 @@ pub(crate) fn read_groups(
     }
     if kind >= kind::STREAM_LISTPACKS_4 {
         let (producers, packing) = (read_producers(cursor, loading)?, loading.packing);
-        let configured = ProducerLimits { seconds: packing.stream_producer_seconds, records: packing.stream_producer_records };
+        let configured =
+            ProducerLimits { seconds: packing.stream_producer_seconds, records: packing.stream_producer_records };
         // Redis writes this part for every stream, and so does this server for one with released entries. Otherwise XCFGSET has set
         // these limits, which must hold although they are the usual ones.
         let has_own_limits = producers.limits() != configured && stream.groups.released() == 0;
