@@ -157,9 +157,11 @@ fn a_stream_keeps_the_usual_limits_that_it_was_given_on_a_node_with_others() {
     let (_server, mut client) = start_engine(&["--stream-idmp-duration", "1"]);
     ask_ok(&mut client, "XADD events 1-1 n 1");
     ask_ok(&mut client, "XCFGSET events IDMP-DURATION 100");
-    cool(&mut client);
-    let info = ask(&mut client, "XINFO STREAM events");
-    assert!(info.contains("idmp-duration, 100"), "{info}");
+    for load in [cool, |client: &mut TestClient| drop(ask_ok(client, "DEBUG RELOAD"))] {
+        load(&mut client);
+        let info = ask(&mut client, "XINFO STREAM events");
+        assert!(info.contains("idmp-duration 100 "), "{info}");
+    }
 }
 
 #[test]

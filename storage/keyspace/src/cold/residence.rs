@@ -412,7 +412,8 @@ impl Database {
         }
         cold.has_stubs |= Stub::of(entry.view()).is_some();
         cold.note_pages(entry.view());
-        // A load forgets a stream's unused producers. Dropped as it is, the key would be counted otherwise than its head says.
+        // A load forgets the unused producers that an older release has stored. Dropped as it is, the key would be counted
+        // otherwise than its head says.
         let inner_expiries = [facts_of(entry.view()), found.facts].map(|facts| discriminant(&facts.inner_expiry));
         if inner_expiries[0] != inner_expiries[1] && Stub::of(entry.view()).is_none() {
             cold.note_change(key.hash, entry.view());

@@ -50,15 +50,21 @@ pub fn write_length(out: &mut Vec<u8>, length: u64) {
         match wide {
             0..0x40 => out.push(wide as u8),
             0x40..0x4000 => out.extend_from_slice(&(0x4000 | wide as u16).to_be_bytes()),
-            _ => {
-                out.push(WIDE_32);
-                out.extend_from_slice(&wide.to_be_bytes());
-            }
+            _ => write_wide_length(out, wide),
         }
     } else {
         out.push(WIDE_64);
         out.extend_from_slice(&length.to_be_bytes());
     }
+}
+
+/// The size of a length in the form of 32 bits.
+pub const WIDE_LENGTH_BYTES: usize = 5;
+
+/// Appends a length in the form of 32 bits, however small it is.
+pub fn write_wide_length(out: &mut Vec<u8>, length: u32) {
+    out.push(WIDE_32);
+    out.extend_from_slice(&length.to_be_bytes());
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The parts of a stream in RDB form. `storage/formats/src/rdb/value/stream.rs` describes the layout.
 
 use super::{ConsumerGroup, Entries, PendingEntry, Producer, Producers, Stream, StreamConsumer, StreamId};
-use crate::codec::length::write_length;
+use crate::codec::length::{write_length, write_wide_length};
 use crate::codec::string::Sink;
 use crate::packed::listpack::Listpack;
 
@@ -81,9 +81,15 @@ pub fn write_consumer_head(out: &mut Sink<'_>, consumer: &StreamConsumer, has_ac
     write_length(out, consumer.pending().len() as u64);
 }
 
-/// Writes the limits and the number of producers.
-pub fn write_producers_head(out: &mut Vec<u8>, producers: &Producers) {
-    write_length(out, producers.limits().seconds);
+/// Writes the limits and the number of producers. `are_own` is false if they only stand in for a stream that has none.
+///
+/// Unused producers have the same numbers as that stand-in, so their duration is written in a wider form than it needs. Redis reads
+/// any form, and writes only the shortest.
+pub fn write_producers_head(out: &mut Vec<u8>, producers: &Producers, are_own: bool) {
+    match u32::try_from(producers.limits().seconds) {
+        Ok(seconds) if are_own && producers.is_unused() => write_wide_length(out, seconds),
+        _ => write_length(out, producers.limits().seconds),
+    }
     write_length(out, producers.limits().records);
     write_length(out, producers.iter().len() as u64);
 }

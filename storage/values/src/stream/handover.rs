@@ -5,7 +5,7 @@
 
 use super::producer_handover::ProducersHandover;
 use super::stored::StoredNode;
-use super::{Entries, Producers, Stream, StreamId};
+use super::{Entries, Stream, StreamId};
 use crate::codec::string::Sink;
 use crate::handover::{Handover, HandoverSlot, RdbDialect, SnapshotPiece, StepBudget, Stepwise};
 use crate::stream::encode::{StreamForm, write_counters, write_node};
@@ -125,8 +125,8 @@ impl Stream {
             form @ (StreamForm::Plain | StreamForm::Active | StreamForm::Newest) => form,
         };
         self.groups.begin_handover(record.plan(), counters, form);
-        let producers = (form == StreamForm::Newest)
-            .then(|| ProducersHandover::of(self.producers.as_deref().unwrap_or(&Producers::default()), record.plan()));
+        let producers =
+            (form == StreamForm::Newest).then(|| ProducersHandover::of(self.producers.as_deref(), record.plan()));
         let nodes = self.entries.nodes.len();
         record.left = nodes as u64 + self.groups.pending() as u64 * 2;
         let last = self.entries.nodes.last_key_value().map_or(StreamId::MIN, |(id, _)| *id);

@@ -119,7 +119,7 @@ impl Producers {
         Self { added: self.added, duplicates: self.duplicates, ..Self::new(limits) }
     }
 
-    /// Whether a file would say the same of a stream that never had a producer.
+    /// Whether a file would have the same numbers for a stream that never had a producer.
     #[must_use]
     pub fn is_unused(&self) -> bool {
         self.limits == ProducerLimits::default() && self.records == 0 && self.added == 0 && self.duplicates == 0

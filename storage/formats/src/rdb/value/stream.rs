@@ -15,7 +15,7 @@
 use super::{LoadOptions, ValueRefusal, kind, read_listpack};
 use simurgh_processor::prefetch::prefetch_later_nodes;
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
-use simurgh_values::codec::length::{read_length, write_length};
+use simurgh_values::codec::length::{WIDE_LENGTH_BYTES, read_length, write_length};
 use simurgh_values::codec::string::{Sink, read_string};
 use simurgh_values::stream::encode::{
     StreamForm, UNKNOWN, write_consumer_head, write_counters, write_group_head, write_id, write_node, write_pending,
@@ -68,12 +68,14 @@ pub(crate) fn write_groups_as(
         .iter()
         .for_each(|(name, group)| write_group(out, name, stand_in(group).as_ref().unwrap_or(group), form));
     if form == StreamForm::Newest {
-        write_producers(out, stream.producers.as_deref().unwrap_or(&Producers::default()));
+        write_producers(out, stream.producers.as_deref());
     }
 }
 
-fn write_producers(out: &mut Sink<'_>, producers: &Producers) {
-    write_producers_head(out, producers);
+fn write_producers(out: &mut Sink<'_>, own: Option<&Producers>) {
+    let stand_in = Producers::default();
+    let producers = own.unwrap_or(&stand_in);
+    write_producers_head(out, producers, own.is_some());
     producers.iter().for_each(|(name, producer)| write_producer(out, name, producer));
     write_producers_tail(out, producers);
 }
@@ -178,20 +180,17 @@ pub(crate) fn read_groups(
         }
     }
     if kind >= kind::STREAM_LISTPACKS_4 {
-        let (producers, packing) = (read_producers(cursor, loading)?, loading.packing);
-        let configured =
-            ProducerLimits { seconds: packing.stream_producer_seconds, records: packing.stream_producer_records };
-        // Redis writes this part for every stream, and so does this server for one with released entries. Otherwise XCFGSET has set
-        // these limits, which must hold although they are the usual ones.
-        let has_own_limits = producers.limits() != configured && stream.groups.released() == 0;
-        stream.producers = (has_own_limits || !producers.is_unused()).then(|| Box::new(producers));
+        stream.producers = read_producers(cursor, loading)?.map(Box::new);
     }
     Ok(stream)
 }
 
 /// Reads expired records too: the timer removes them, and a replay needs no clock.
-fn read_producers(cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Producers, RdbFault> {
-    let limits = ProducerLimits { seconds: read_length(cursor)?, records: read_length(cursor)? };
+fn read_producers(cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Option<Producers>, RdbFault> {
+    let start = cursor.consumed();
+    let seconds = read_length(cursor)?;
+    let is_marked_as_own = cursor.consumed() - start == WIDE_LENGTH_BYTES;
+    let limits = ProducerLimits { seconds, records: read_length(cursor)? };
     if !ProducerLimits::SECONDS.contains(&limits.seconds) || !ProducerLimits::RECORDS.contains(&limits.records) {
         return Err(RdbFault::Packed);
     }
@@ -210,7 +209,8 @@ fn read_producers(cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<
     }
     producers.added = read_length(cursor)?;
     producers.duplicates = read_length(cursor)?;
-    Ok(producers)
+    // Redis writes this part for every stream.
+    Ok((is_marked_as_own || !producers.is_unused()).then_some(producers))
 }
 
 /// A group's pending entries, before its consumers are known.
