@@ -42,6 +42,8 @@ use std::sync::atomic::Ordering;
 
 /// More than the first lines that this server adds to a foreign increment.
 const START_ROOM_BYTES: u64 = 1024;
+/// The least that a disk writes whole.
+const SECTOR_BYTES: u64 = 512;
 
 /// The append-only file, ready for new records.
 pub(crate) struct RecoveredAof {
@@ -382,6 +384,12 @@ async fn settle(disk: &dyn Disk, file: &mut LogFile, path: &str, end: &AofEnd) -
 async fn write_start(file: &mut LogFile, sealer: &Sealer, path: &str) -> Result<(), RecoveryError> {
     let mut start = Vec::new();
     sealer.write_start(&mut start);
+    // A power loss could keep only the line's second sector. Text after zeros would count as damage, but half a line does not.
+    let left_in_sector = (SECTOR_BYTES - file.length() % SECTOR_BYTES) as usize;
+    if left_in_sector < start.len() {
+        let rest = start.split_off(left_in_sector);
+        append_all(file, std::mem::replace(&mut start, rest), path).await?;
+    }
     append_all(file, start, path).await
 }
 
