@@ -30,6 +30,7 @@ use simurgh_kernel::{random, time};
 use simurgh_log::{StreamEvent, StreamStart, fresh_id};
 use simurgh_protocol::sometimes;
 use simurgh_storage::Shard;
+use simurgh_storage::aof::SECTOR_BYTES;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
 use simurgh_storage::aof::record;
 use simurgh_storage::aof::replay::AofEnd;
@@ -42,8 +43,6 @@ use std::sync::atomic::Ordering;
 
 /// More than the first lines that this server adds to a foreign increment.
 const START_ROOM_BYTES: u64 = 1024;
-/// The least that a disk writes whole.
-const SECTOR_BYTES: u64 = 512;
 
 /// The append-only file, ready for new records.
 pub(crate) struct RecoveredAof {

@@ -24,3 +24,5 @@ mod tail;
 pub mod until;
 mod verdict;
 pub mod whole;
+
+pub use tail::SECTOR_BYTES;

@@ -4,7 +4,7 @@ use super::preallocation;
 use super::seal::{self, Annotation, LINE_BYTES_MAX, SEAL_PREFIX};
 
 /// The unit in which a disk keeps or loses data.
-const SECTOR_BYTES: u64 = 512;
+pub const SECTOR_BYTES: u64 = 512;
 
 /// Looks for seals, in pieces, in bytes that do not read as a log any more.
 ///

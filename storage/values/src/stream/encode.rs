@@ -81,13 +81,15 @@ pub fn write_consumer_head(out: &mut Sink<'_>, consumer: &StreamConsumer, has_ac
     write_length(out, consumer.pending().len() as u64);
 }
 
-/// Writes the limits and the number of producers. `are_own` is false if they only stand in for a stream that has none.
+/// Writes the limits and the number of producers. A stream without any of its `own` has the default ones.
 ///
-/// Unused producers have the same numbers as that stand-in, so their duration is written in a wider form than it needs. Redis reads
+/// Unused producers have the same numbers as those, so their duration is written in a wider form than it needs. Redis reads
 /// any form, and writes only the shortest.
-pub fn write_producers_head(out: &mut Vec<u8>, producers: &Producers, are_own: bool) {
+pub fn write_producers_head(out: &mut Vec<u8>, own: Option<&Producers>) {
+    let stand_in = Producers::default();
+    let producers = own.unwrap_or(&stand_in);
     match u32::try_from(producers.limits().seconds) {
-        Ok(seconds) if are_own && producers.is_unused() => write_wide_length(out, seconds),
+        Ok(seconds) if own.is_some() && producers.is_unused() => write_wide_length(out, seconds),
         _ => write_length(out, producers.limits().seconds),
     }
     write_length(out, producers.limits().records);
@@ -104,7 +106,7 @@ pub fn write_producer(out: &mut Sink<'_>, name: &[u8], producer: &Producer) {
 }
 
 /// Writes the counters that follow the producers.
-pub fn write_producers_tail(out: &mut Vec<u8>, producers: &Producers) {
-    write_length(out, producers.added);
-    write_length(out, producers.duplicates);
+pub fn write_producers_tail(out: &mut Vec<u8>, own: Option<&Producers>) {
+    write_length(out, own.map_or(0, |producers| producers.added));
+    write_length(out, own.map_or(0, |producers| producers.duplicates));
 }

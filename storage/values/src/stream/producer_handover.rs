@@ -21,12 +21,11 @@ pub(super) struct ProducersHandover {
 
 impl ProducersHandover {
     pub fn of(own: Option<&Producers>, plan: &Arc<SnapshotPlan>) -> Self {
-        let stand_in = Producers::default();
-        let producers = own.unwrap_or(&stand_in);
         let (mut head, mut tail) = (Vec::new(), Vec::new());
-        write_producers_head(&mut head, producers, own.is_some());
-        write_producers_tail(&mut tail, producers);
-        let left: VecDeque<_> = producers.by_name.iter().map(|(name, one)| (name.clone(), one.clone())).collect();
+        write_producers_head(&mut head, own);
+        write_producers_tail(&mut tail, own);
+        let by_name = own.into_iter().flat_map(|producers| &producers.by_name);
+        let left: VecDeque<_> = by_name.map(|(name, one)| (name.clone(), one.clone())).collect();
         let bytes = left.iter().map(|(_, producer)| producer.bytes()).sum::<usize>();
         let held = SnapshotMemory::new(plan, head.len() + tail.len() + bytes);
         Self { head, left, tail, compresses: plan.compresses, held }

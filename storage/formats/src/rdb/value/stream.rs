@@ -73,11 +73,9 @@ pub(crate) fn write_groups_as(
 }
 
 fn write_producers(out: &mut Sink<'_>, own: Option<&Producers>) {
-    let stand_in = Producers::default();
-    let producers = own.unwrap_or(&stand_in);
-    write_producers_head(out, producers, own.is_some());
-    producers.iter().for_each(|(name, producer)| write_producer(out, name, producer));
-    write_producers_tail(out, producers);
+    write_producers_head(out, own);
+    own.into_iter().flat_map(Producers::iter).for_each(|(name, producer)| write_producer(out, name, producer));
+    write_producers_tail(out, own);
 }
 
 /// The form of Redis 5 and 6, which has no place for the counters behind a group's lag, or for producers.
