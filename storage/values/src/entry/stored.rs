@@ -114,6 +114,12 @@ impl<'a> StoredRef<'a> {
         }
     }
 
+    /// See [`EntryRef::prefetch_value`].
+    #[inline]
+    pub(crate) fn prefetch_value(self) {
+        self.0.prefetch_value();
+    }
+
     /// The key's bytes as they lie in the entry. Their address tells entries apart.
     #[must_use]
     pub fn key_area(self) -> &'a [u8] {

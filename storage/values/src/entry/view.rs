@@ -5,8 +5,12 @@ use super::{Encoding, FIRST_TYPE};
 use crate::collection_word::{CollectionRef, Type};
 use crate::string::StoredString;
 use simurgh_extension::size_class;
+use simurgh_processor::prefetch::{CACHE_LINE, prefetch};
 use simurgh_protocol::CommandError;
 use std::ptr::NonNull;
+
+/// The lines that a batch loads ahead of each of its entries. With more, the last keys would push the first out of the cache.
+const PREFETCHED_LINES: usize = 8;
 
 /// A borrowed entry that is plain.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +46,19 @@ impl<'a> EntryRef<'a> {
     pub(super) unsafe fn read_value_area<P>(&self) -> P {
         // SAFETY: the caller knows the type, and by the layout rule the area is initialised.
         unsafe { self.base.add(self.value_start()).cast::<P>().read_unaligned() }
+    }
+
+    /// Begins to load the start of its collection, or else its own first lines and the last one, which has the expiry.
+    #[inline]
+    pub(super) fn prefetch_value(&self) {
+        let (start, size) = match self.collection_word() {
+            Some((_, word)) => (word.as_ptr(), 2 * CACHE_LINE),
+            None => (self.base.as_ptr(), self.size()),
+        };
+        for offset in (0..size.min(PREFETCHED_LINES * CACHE_LINE)).step_by(CACHE_LINE) {
+            prefetch(start.wrapping_add(offset));
+        }
+        prefetch(start.wrapping_add(size - 1));
     }
 
     /// The key's offset and length.

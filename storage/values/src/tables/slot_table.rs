@@ -72,6 +72,16 @@ impl<E: Element> BucketHint<'_, E> {
     }
 }
 
+impl BucketHint<'_> {
+    /// Begins to load the value of the entry that [`BucketHint::prefetch_entry`] has found. This reads that entry.
+    #[inline]
+    pub fn prefetch_value(self, hash: u64) {
+        if let Some(entry) = self.0.and_then(|bucket| bucket.candidates(hash).next()) {
+            entry.view().prefetch_value();
+        }
+    }
+}
+
 /// The elements of one slot, or of one part of a collection.
 pub struct SlotTable<E: Element = Entry> {
     /// A thin pointer, so that four tables fit into a cache line.

@@ -95,7 +95,7 @@ fn visit_shards(session: &Session, lists: &KeysByShard<'_>, mut shards: ShardSet
     busy
 }
 
-/// Prefetches the buckets of those keys whose shards are held, and then their entries.
+/// Prefetches the buckets of those keys whose shards are held, then their entries, and then their values.
 #[inline(never)]
 pub(crate) fn prefetch(session: &Session, hashes: &[u64], held: &mut ShardHold<'_>) {
     prefetch_in(session, hashes, held.states());
@@ -123,6 +123,10 @@ pub(super) fn prefetch_in<'a>(session: &Session, hashes: &[u64], shard: impl Fn(
             let index = chained.trailing_zeros() as usize;
             chained &= chained - 1;
             hints[index].prefetch_entry(hashes[index]);
+        }
+        // Data that is too small to shrink mostly lies in the cache, where a further round would only cost time.
+        if layout.library.has_tables() {
+            hints.iter().zip(hashes).for_each(|(hint, &hash)| hint.prefetch_value(hash));
         }
     }
 }

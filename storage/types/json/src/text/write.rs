@@ -130,8 +130,7 @@ impl<'a> TextWriter<'a> {
 
     pub(super) fn escaped(&mut self, string: &[u8]) {
         for chunk in string.chunks(64) {
-            // A test without an early end becomes vector instructions.
-            if !chunk.iter().fold(false, |any, byte| any | needs_escape(*byte)) {
+            if !has_escapes(chunk) {
                 self.text.extend_from_slice(chunk);
                 continue;
             }
@@ -145,6 +144,24 @@ impl<'a> TextWriter<'a> {
             Some(index) => self.text.extend_from_slice(&[b'\\', b"\"\\bfnrt"[index]]),
             None => self.text.extend_from_slice(&[b'\\', b'u', b'0', b'0', hex(byte >> 4), hex(byte & 15)]),
         }
+    }
+}
+
+/// Most names and values are short, so this tests pieces of a fixed length, which may overlap.
+#[inline(always)]
+fn has_escapes(text: &[u8]) -> bool {
+    /// A test without an early end becomes vector instructions.
+    #[inline(always)]
+    fn test(piece: &[u8]) -> bool {
+        piece.iter().fold(false, |any, byte| any | needs_escape(*byte))
+    }
+    if let Some(last) = text.last_chunk::<16>() {
+        return test(last) || text.as_chunks::<16>().0.iter().any(|piece| test(piece));
+    }
+    match (text.first_chunk::<8>().zip(text.last_chunk::<8>()), text.first_chunk::<4>().zip(text.last_chunk::<4>())) {
+        (Some((first, last)), _) => test([*first, *last].as_flattened()),
+        (_, Some((first, last))) => test([*first, *last, *first, *last].as_flattened()),
+        _ => test(text),
     }
 }
 
