@@ -1,4 +1,4 @@
-//! The form of a coded text. It is a series of symbols, each in the codes of the present context:
+//! The form of a short text. It is a series of symbols, each in the codes of the present context:
 //!
 //! | symbol | followed by | stands for |
 //! | --- | --- | --- |

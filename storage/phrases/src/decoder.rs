@@ -1,32 +1,22 @@
-//! Turns codes back into text.
+//! Turns the codes of a short text back into that text.
 //!
 //! Each look into a table must wait for the one before it, so one look decodes as many symbols as fit into its bits, and holds all
 //! that the next look needs. A *round* is a few such steps and the phrase behind them.
-//!
-//! No processor can predict where a phrase comes. So the [lanes](crate::lanes) of a long text take their steps in turn, without a
-//! branch, and each works while the others wait.
 
-use crate::bits::{BitReader, WINDOW_BITS, word_at};
+use crate::bits::{BitReader, WINDOW_BITS};
 use crate::codes::{Codes, FIRST_RANK, RARE_BYTE, SUCCESSOR, SYMBOL_BITS, Sequel, WIDTH_MAX};
 use crate::context::{CONTEXTS, Context};
 use crate::dictionary::{Dictionary, PHRASE_BYTES_MAX};
 use crate::huffman::Code;
-use crate::lanes::{self, LANES, Start};
-use simurgh_processor::wide::with_best_instructions;
-use std::array::from_fn;
 use std::hint::select_unpredictable;
 
-/// The steps of a round in a long text, where all are paid for.
-const STEPS: usize = 4;
-/// The most in a short text. Their bits and those of a phrase fit into a window.
+/// The most steps of a round. Their bits and those of a phrase fit into a window.
 const STEPS_MAX: usize = ((WINDOW_BITS - WIDTH_MAX) / SYMBOL_BITS) as usize;
 const STEP_BYTES_MAX: usize = 2;
 const ROW_CELLS: usize = 1 << SYMBOL_BITS;
 /// The table has room for a power of two of contexts, so that a mask can stand in for the check of an index.
 const ROWS: usize = 16;
-/// The row for the steps of a round behind its ending. Its cells take no bits, and lead to itself.
-const IDLE_ROW: usize = CONTEXTS;
-const _: () = assert!(IDLE_ROW < ROWS);
+const _: () = assert!(CONTEXTS <= ROWS);
 
 /// The ending of a round that has only bytes. That of a phrase is its width.
 const NO_ENDING: u32 = 0;
@@ -34,11 +24,9 @@ const SUCCESSOR_ENDING: u32 = (SUCCESSOR - RARE_BYTE) as u32;
 const RARE_ENDING: u32 = 15;
 
 /// The room that a round needs: for the bytes of its steps, and a phrase.
-const ROUND_BYTES: usize = 16 + PHRASE_BYTES_MAX;
-/// The room that a decoder needs behind the text.
-pub const SLACK: usize = LANES * ROUND_BYTES;
+pub(crate) const ROUND_BYTES: usize = 16 + PHRASE_BYTES_MAX;
 
-/// In a short text, most phrases are copied as one piece of this length.
+/// Most phrases are copied as one piece of this length.
 const COPIED_BYTES: usize = PHRASE_BYTES_MAX / 2;
 /// A record begins at a multiple of this, so that a cell can hold its place.
 const RECORD_ALIGNMENT: usize = 4;
@@ -51,15 +39,13 @@ const RECORD_HEAD_BYTES: usize = 5;
 /// | --- | --- |
 /// | 0 to 5 | how many bits it takes |
 /// | 6 to 9 | its *ending*: the symbol behind its bytes |
-/// | 10 to 13 | the next row, which is a context or `IDLE_ROW` |
+/// | 10 to 13 | the next context, which is a row of the table |
 /// | 14 to 29 | its bytes, or the place of a phrase's record |
 /// | 30 and 31 | the number of those bytes |
 #[derive(Clone, Copy, Debug, Default)]
 struct Cell(u32);
 
 impl Cell {
-    const IDLE: Self = Self((IDLE_ROW as u32) << 10);
-
     fn new(bits: u32, row: usize, content: u16) -> Self {
         Self(bits | (row as u32) << 10 | u32::from(content) << 14)
     }
@@ -86,13 +72,7 @@ impl Cell {
             count += 1;
             context = context.after(byte);
         };
-        let row = if ending == NO_ENDING { context as usize } else { IDLE_ROW };
-        Self(Self::new(bits, row, u16::from_le_bytes(bytes)).0 | ending << 6 | (count as u32) << 30)
-    }
-
-    #[inline(always)]
-    fn bits(self) -> u32 {
-        self.0 & 63
+        Self(Self::new(bits, context as usize, u16::from_le_bytes(bytes)).0 | ending << 6 | (count as u32) << 30)
     }
 
     #[inline(always)]
@@ -115,38 +95,6 @@ impl Cell {
     fn put_bytes(self, room: &mut [u8; ROUND_BYTES], count: &mut usize) {
         room[*count..][..STEP_BYTES_MAX].copy_from_slice(&self.content().to_le_bytes());
         *count += (self.0 >> 30) as usize;
-    }
-}
-
-/// How far a part of a long text is decoded.
-#[derive(Clone, Copy)]
-struct Lane {
-    /// The next bit of the codes.
-    bit: usize,
-    /// The place of the next byte.
-    at: usize,
-    end: usize,
-    /// It names the context of the next round.
-    first: Cell,
-    successor: Cell,
-}
-
-impl Lane {
-    fn new(first_code: usize, at: usize, length: usize) -> Self {
-        let first = Cell::of_context(Context::Open);
-        Self { bit: 8 * first_code, at, end: at + length, first, successor: Cell::default() }
-    }
-
-    #[inline(always)]
-    fn window(&self, coded: &[u8]) -> u64 {
-        word_at(coded, self.bit / 8) >> (self.bit % 8)
-    }
-
-    /// A lane that has ended stays at its end.
-    #[inline(always)]
-    fn advance(&mut self, bits: u32, bytes: usize) {
-        self.bit = self.bit.wrapping_add(bits as usize);
-        self.at = self.at.wrapping_add(bytes).min(self.end);
     }
 }
 
@@ -174,7 +122,7 @@ fn first_symbols(codes: &[Code]) -> [(usize, u32); ROW_CELLS] {
 impl Decoder {
     pub fn new(codes: &Codes, sequels: &[Sequel], dictionary: &Dictionary) -> Self {
         let symbols: Vec<_> = codes.symbols.iter().map(|codes| first_symbols(codes)).collect();
-        let mut steps = Box::new([Cell::IDLE; _]);
+        let mut steps = Box::new([Cell::default(); _]);
         for (context, row) in Context::ALL.into_iter().zip(steps.chunks_mut(ROW_CELLS)) {
             for (window, cell) in row.iter_mut().enumerate() {
                 *cell = Cell::of_step(context, window, &symbols);
@@ -209,35 +157,12 @@ impl Decoder {
         size_of_val(&*self.steps) + size_of_val(&*self.phrases) + self.records.len()
     }
 
-    /// `out` is [`SLACK`] longer than the text. A round may read beyond its lane's codes. Any bits have a meaning there.
+    /// `out` is [`ROUND_BYTES`] longer than the text.
     #[inline]
-    pub fn read(&self, coded: &[u8], out: &mut [u8]) -> Option<()> {
-        let length = out.len() - SLACK;
-        if !lanes::LENGTHS.contains(&length) {
-            return self.read_short(coded, out);
-        }
-        let starts = Start::read_all(coded, length)?;
-        let lanes = from_fn(|number| {
-            let (Start { code, text }, next) = (starts[number], starts.get(number + 1));
-            // A round writes beyond its lane's end, so the lanes lie apart until all have ended.
-            Lane::new(code, text + number * ROUND_BYTES, next.map_or(length, |next| next.text) - text)
-        });
-        with_best_instructions(
-            #[inline(always)]
-            || self.read_lanes(coded, lanes, out),
-        )?;
-        for (lane, start) in lanes.iter().zip(starts).skip(1) {
-            out.copy_within(lane.at..lane.end, start.text);
-        }
-        Some(())
-    }
-
-    /// With nothing else to do, a branch at the first ending is cheaper than the idle steps behind it.
-    #[inline(always)]
-    fn read_short(&self, coded: &[u8], mut out: &mut [u8]) -> Option<()> {
+    pub fn read(&self, coded: &[u8], mut out: &mut [u8]) -> Option<()> {
         let mut input = BitReader::new(coded);
         let (mut first, mut successor) = (Cell::of_context(Context::Open), Cell::default());
-        while out.len() > SLACK {
+        while out.len() > ROUND_BYTES {
             input.fill();
             let room = out.first_chunk_mut()?;
             let (mut cell, mut count) = (first, 0);
@@ -252,7 +177,8 @@ impl Decoder {
             match cell.ending() {
                 NO_ENDING => first = cell,
                 RARE_ENDING => {
-                    first = put_rare_byte(first, input.peek(u8::BITS) as u8, &mut room[..=count]);
+                    room[count] = input.peek(u8::BITS) as u8;
+                    first = Cell::of_context(Context::ALL[cell.next_row()].after(room[count]));
                     input.skip(u8::BITS);
                     count += 1;
                 }
@@ -276,59 +202,6 @@ impl Decoder {
     }
 
     #[inline(always)]
-    fn read_lanes(&self, coded: &[u8], mut lanes: [Lane; LANES], out: &mut [u8]) -> Option<()> {
-        while lanes.iter().fold(false, |is_open, lane| is_open | (lane.at < lane.end)) {
-            let mut windows: [u64; LANES] = from_fn(|number| lanes[number].window(coded));
-            let mut cells = [[Cell::default(); STEPS]; LANES];
-            for step in 0..STEPS {
-                for (number, window) in windows.iter_mut().enumerate() {
-                    let before = if step == 0 { lanes[number].first } else { cells[number][step - 1] };
-                    cells[number][step] = self.step(before, *window as usize % ROW_CELLS);
-                    *window = window.wrapping_shr(cells[number][step].0);
-                }
-            }
-            for ((lane, cells), window) in lanes.iter_mut().zip(cells).zip(windows) {
-                self.end_round(lane, cells, window, out.get_mut(lane.at..)?.first_chunk_mut()?)?;
-            }
-        }
-        Some(())
-    }
-
-    /// Writes what the steps of a lane's round have found. Without an ending, some phrase is copied and does not count.
-    #[inline(always)]
-    fn end_round(
-        &self,
-        lane: &mut Lane,
-        cells: [Cell; STEPS],
-        window: u64,
-        room: &mut [u8; ROUND_BYTES],
-    ) -> Option<()> {
-        // The sum has the bits of all steps, and the one ending among them.
-        let (mut sum, mut count) = (Cell::default(), 0);
-        for cell in cells {
-            cell.put_bytes(room, &mut count);
-            sum.0 = sum.0.wrapping_add(cell.0);
-        }
-        let width = sum.ending();
-        if width == RARE_ENDING {
-            lane.first = put_rare_byte(lane.first, window as u8, &mut room[..=count]);
-            lane.advance(sum.bits() + u8::BITS, count + 1);
-            return Some(());
-        }
-        let (has_phrase, is_successor) = (width != NO_ENDING, width == SUCCESSOR_ENDING);
-        // A lane that has ended reads the next one's codes, which may name any rank.
-        let named = self.phrases.get(1 << width | window as usize & ((1 << width) - 1)).copied().unwrap_or_default();
-        let phrase = select_unpredictable(is_successor, lane.successor, named);
-        let (text, length, successor) = self.record(phrase)?;
-        room[count..][..PHRASE_BYTES_MAX].copy_from_slice(text);
-        lane.first = select_unpredictable(has_phrase, phrase, cells[STEPS - 1]);
-        lane.successor = select_unpredictable(has_phrase, successor, lane.successor);
-        let bits = sum.bits() + select_unpredictable(is_successor, 0, width);
-        lane.advance(bits, count + select_unpredictable(has_phrase, length, 0));
-        Some(())
-    }
-
-    #[inline(always)]
     fn step(&self, before: Cell, bits: usize) -> Cell {
         self.steps[before.next_row() * ROW_CELLS + bits]
     }
@@ -342,11 +215,4 @@ impl Decoder {
         let [successor @ .., length] = *head;
         Some((text, length.into(), Cell(u32::from_le_bytes(successor))))
     }
-}
-
-/// Makes `byte` the last of a round's `bytes`, and returns the next context. Its cell has none, so the whole round must tell it.
-#[cold]
-fn put_rare_byte(first: Cell, byte: u8, bytes: &mut [u8]) -> Cell {
-    bytes[bytes.len() - 1] = byte;
-    Cell::of_context(bytes.iter().fold(Context::ALL[first.next_row()], |context, byte| context.after(*byte)))
 }

@@ -15,7 +15,7 @@ const FILTER_BITS: u32 = 15;
 /// Phrases are numbered in the order of their texts.
 #[derive(Debug)]
 pub(crate) struct Dictionary {
-    /// All texts, and a word more, so that the last is read as quickly as the others.
+    /// All texts, and room behind them, so that the last is read as quickly as the others.
     bytes: Box<[u8]>,
     phrases: Box<[Phrase]>,
     /// The [`order_of`] each phrase.
@@ -101,7 +101,7 @@ impl Dictionary {
                 None => families.push(Family { head, first: number, end: number + 1 }),
             }
         }
-        bytes.resize(bytes.len() + size_of::<u64>(), 0);
+        bytes.resize(bytes.len() + PHRASE_BYTES_MAX, 0);
         let index_bits = (families.len() * 3 / 2 + 2).next_power_of_two().ilog2();
         let mut index = vec![Family::default(); 1 << index_bits];
         let mut filter = Box::new([false; _]);
@@ -133,6 +133,17 @@ impl Dictionary {
     pub fn text(&self, number: u16) -> &[u8] {
         let Phrase { start, length, .. } = self.phrases[usize::from(number)];
         &self.bytes[start as usize..][..length.into()]
+    }
+
+    /// All texts. [`PHRASE_BYTES_MAX`] may be read from the start of each.
+    #[inline(always)]
+    pub fn texts(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// The place of a phrase among those.
+    pub fn start_of(&self, number: u16) -> u32 {
+        self.phrases[usize::from(number)].start
     }
 
     /// False only if no phrase begins with these bytes.

@@ -1,4 +1,4 @@
-//! Turns a text into codes.
+//! Turns a short text into codes.
 
 use crate::bits::{BitWriter, WINDOW_BITS};
 use crate::codes::{Codes, RARE_BYTE, SUCCESSOR, SYMBOL_BITS, Sequel, WIDTH_MAX};
@@ -78,21 +78,15 @@ impl Encoder {
         size_of_val(&*self.symbols) + size_of_val(&*self.phrases)
     }
 
-    /// May leave up to `spare` bytes at the end of the text. Returns how many it has written and left, unless `out` is full.
-    #[inline]
-    pub fn write(
-        &self,
-        dictionary: &Dictionary,
-        mut text: &[u8],
-        spare: usize,
-        mut out: BitWriter<'_>,
-    ) -> Option<(usize, usize)> {
+    /// Returns the number of bytes, unless `out` is full.
+    #[inline(always)]
+    pub fn write(&self, dictionary: &Dictionary, mut text: &[u8], mut out: BitWriter<'_>) -> Option<usize> {
         let mut context = Context::Open;
         let mut successor = NONE;
         loop {
             self.write_bytes(dictionary, &mut text, &mut context, &mut out)?;
-            if text.len() <= spare {
-                return Some((out.finish()?, text.len()));
+            if text.is_empty() {
+                return out.finish();
             }
             let Some((number, length)) = dictionary.longest(text, successor) else {
                 self.symbols.add(*text.split_off_first()?, &mut context, &mut out);

@@ -1,8 +1,9 @@
 //! A codec for texts that are too short to repeat themselves, but resemble each other.
 //!
 //! A [`Codebook`] is learned from a [`Sample`]. It codes a text as *phrases*, which many records of the sample share, and as single
-//! bytes between them. Common ones get short codes, which depend on their context. A coded text never refers to itself, so its
-//! length does not tell whether one part of it equals another. Only memory has this form, so it may change with any version.
+//! bytes between them. Common ones get short codes, which depend on their context. Long texts have a quicker form.
+//! A coded text never refers to itself, so its length does not tell whether one part of it equals another. Only memory has these forms, so
+//! they may change with any version.
 //!
 //! ```
 //! use simurgh_phrases::{Codebook, SLACK, Sample};
@@ -32,13 +33,12 @@ mod decoder;
 mod dictionary;
 mod encoder;
 mod huffman;
-mod lanes;
+mod long;
 mod repeats;
 mod sample;
 mod training;
 
-pub use codebook::Codebook;
-pub use decoder::SLACK;
+pub use codebook::{Codebook, SLACK};
 pub use repeats::SHARERS_MIN;
 pub use sample::Sample;
 

@@ -12,6 +12,11 @@ fn learned(records: &[Vec<u8>]) -> Codebook {
     Codebook::learn(&sample)
 }
 
+/// A codebook has the form for long texts only if its sample has one.
+fn learned_with_long_text(records: &[Vec<u8>]) -> Codebook {
+    learned(&[records, &[vec![b'-'; 1024]]].concat())
+}
+
 /// Returns the coded length.
 fn assert_comes_back(codebook: &Codebook, text: &[u8]) -> usize {
     let mut coded = vec![7];
@@ -76,12 +81,29 @@ fn runs_and_periods_are_learned() {
 }
 
 #[test]
-fn a_text_comes_back_at_each_length_where_lanes_begin_or_end() {
-    let codebook = learned(&Vec::from_iter((0..100).map(session)));
+fn a_text_comes_back_at_each_length_where_its_form_changes() {
+    let codebook = learned_with_long_text(&Vec::from_iter((0..100).map(session)));
     let text = Vec::from_iter((0..400).flat_map(session));
-    for length in (1020..1030).chain(65_533..65_538) {
+    for length in (1020..1070).chain(65_533..65_538) {
         assert_comes_back(&codebook, &text[..length]);
     }
+}
+
+#[test]
+fn a_long_text_comes_back_without_single_bytes_and_without_phrases() {
+    let codebook = learned(&vec![b"0123456789abcdef".repeat(100); 20]);
+    assert!(assert_comes_back(&codebook, &b"0123456789abcdef".repeat(100)) < 100);
+    assert_comes_back(&codebook, &Vec::from_iter((0..=u8::MAX).cycle().step_by(7).take(65_535)));
+}
+
+#[test]
+fn a_long_text_comes_back_with_more_phrases_than_tokens_can_name() {
+    let word = |draw: u64| secret(u64::from_str_radix(&secret(draw), 16).unwrap() % 2500).into_bytes();
+    let records =
+        Vec::from_iter((0..400).map(|record| (0..100).flat_map(|place| word(record * 100 + place)).collect()));
+    let codebook = learned(&records);
+    assert!(codebook.phrases().count() > 2000);
+    records.iter().for_each(|record| _ = assert_comes_back(&codebook, record));
 }
 
 /// Texts of few letters, so that they share much.
@@ -106,13 +128,12 @@ proptest! {
     }
 
     #[test]
-    fn a_long_text_comes_back_from_its_lanes(
+    fn a_long_text_comes_back(
         records in texts(0..80),
         similar in texts(8..40),
         other in prop::collection::vec(any::<u8>(), 0..1500),
     ) {
-        let codebook = learned(&records);
-        // The lanes end far apart if some have only phrases, and others only rare bytes.
+        let codebook = learned_with_long_text(&records);
         let text = [similar.concat(), other].concat();
         assert_comes_back(&codebook, &text);
         assert_comes_back(&codebook, &Vec::from_iter(text.iter().rev().copied()));

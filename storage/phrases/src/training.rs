@@ -6,6 +6,7 @@ use crate::codebook::Codebook;
 use crate::codes::{Codes, RANKS, Rank, SUCCESSOR, SYMBOLS, Sequel};
 use crate::context::{CONTEXTS, Context};
 use crate::dictionary::{Dictionary, NONE, PHRASE_BYTES_MIN};
+use crate::long::{self, LongCoder};
 use crate::repeats;
 use crate::sample::{Piece, Sample};
 use std::cmp::Reverse;
@@ -114,21 +115,30 @@ impl<'a> Parse<'a> {
             }
             let suiting = Context::suiting(dictionary.text(phrase), &self.sample.bytes[bytes.range]);
             contexts[usize::from(phrase)][suiting as usize] += 1;
-            pairs.push(u32::from(phrase) << 16 | u32::from(next));
+            pairs.push(pair_of(phrase, next));
         });
         let commonest = |votes: &[u32; CONTEXTS]| Context::ALL.into_iter().max_by_key(|it| votes[*it as usize]);
-        let sequel_of = |votes| Sequel { context: commonest(votes).unwrap_or(Context::Open), successor: NONE };
-        let mut sequels: Vec<Sequel> = contexts.iter().map(sequel_of).collect();
-        let mut most = vec![1; sequels.len()];
-        pairs.sort_unstable();
-        for equal in pairs.chunk_by(u32::eq) {
-            let phrase = equal[0] as usize >> 16;
-            if equal.len() > most[phrase] {
-                most[phrase] = equal.len();
-                sequels[phrase].successor = equal[0] as u16;
-            }
+        let sequel_of = |(votes, successor)| Sequel { context: commonest(votes).unwrap_or(Context::Open), successor };
+        contexts.iter().zip(successors_by(pairs, dictionary.len())).map(sequel_of).collect()
+    }
+
+    /// How the sample is coded in the form of long texts, where the bytes of short phrases are single ones.
+    fn long_counts(&self, dictionary: &Dictionary) -> long::Counts {
+        let uses = self.uses.iter().copied().filter(|used| usize::from(used.length) >= long::PHRASE_BYTES_MIN);
+        let mut bytes = [0; 256];
+        let mut start = 0;
+        for (end, length) in
+            uses.clone().map(|used| (used.at as usize, used.length)).chain([(self.sample.bytes.len(), 0)])
+        {
+            self.sample.bytes[start..end].iter().for_each(|byte| bytes[usize::from(*byte)] += 1);
+            start = end + usize::from(length);
         }
-        sequels
+        let numbers = Vec::from_iter(uses.map(|used| used.number));
+        let pairs = numbers.array_windows().map(|[phrase, next]| pair_of(*phrase, *next));
+        let successors = successors_by(pairs.collect(), dictionary.len());
+        let mut uses = vec![0; dictionary.len()];
+        numbers.iter().for_each(|number| uses[usize::from(*number)] += 1);
+        long::Counts { bytes, uses, successors }
     }
 
     /// Calls `with` for each stretch, and for what its phrase expects behind it.
@@ -160,6 +170,24 @@ impl<'a> Parse<'a> {
         });
         Codes::new(&counts, ranks)
     }
+}
+
+/// A phrase and the next one as one number, which sorts fastest.
+fn pair_of(phrase: u16, next: u16) -> u32 {
+    u32::from(phrase) << 16 | u32::from(next)
+}
+
+/// For each of so many phrases, the one that came next most often, if that was more than once.
+fn successors_by(mut pairs: Vec<u32>, phrases: usize) -> Vec<u16> {
+    let (mut successors, mut most) = (vec![NONE; phrases], vec![1; phrases]);
+    pairs.sort_unstable();
+    for equal in pairs.chunk_by(u32::eq) {
+        let phrase = equal[0] as usize >> 16;
+        if equal.len() > most[phrase] {
+            (successors[phrase], most[phrase]) = (equal[0] as u16, equal.len());
+        }
+    }
+    successors
 }
 
 /// About what a text takes as single bytes.
@@ -201,6 +229,8 @@ impl Codebook {
             parse = Parse::new(sample, &dictionary);
         }
         let sequels = parse.sequels(&dictionary);
-        Self::new(dictionary, &sequels, &parse.codes(&sequels))
+        let has_long_text = sample.texts().any(|text| text.len() >= long::LENGTHS.start);
+        let long = has_long_text.then(|| LongCoder::new(&dictionary, &parse.long_counts(&dictionary)));
+        Self::new(dictionary, &sequels, &parse.codes(&sequels), long)
     }
 }

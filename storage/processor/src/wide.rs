@@ -12,7 +12,7 @@ pub fn with_best_instructions<R>(work: impl FnOnce() -> R) -> R {
     work()
 }
 
-/// The proof that the processor has AVX2, and BMI, F16C and POPCNT, which came with it or before.
+/// The proof that the processor has AVX2, and BMI, F16C, LZCNT and POPCNT, which came with it or before.
 #[cfg(target_arch = "x86_64")]
 #[derive(Clone, Copy, Debug)]
 pub struct Avx2(());
@@ -34,6 +34,7 @@ mod x86 {
                 && is_x86_feature_detected!("bmi1")
                 && is_x86_feature_detected!("bmi2")
                 && is_x86_feature_detected!("f16c")
+                && is_x86_feature_detected!("lzcnt")
                 && is_x86_feature_detected!("popcnt");
             has_all.then_some(Self(()))
         }
@@ -41,7 +42,7 @@ mod x86 {
         /// Runs `work`, compiled for these instructions as far as it is inlined.
         #[inline(always)]
         pub fn run<R>(self, work: impl FnOnce() -> R) -> R {
-            #[target_feature(enable = "avx2,bmi1,bmi2,f16c,popcnt")]
+            #[target_feature(enable = "avx2,bmi1,bmi2,f16c,lzcnt,popcnt")]
             fn wide<R>(work: impl FnOnce() -> R) -> R {
                 work()
             }
