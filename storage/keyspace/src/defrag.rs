@@ -35,6 +35,9 @@ impl Entries {
         let Some(slot) = self.next_occupied(cursor.slot) else { return false };
         let position = if slot == cursor.slot { cursor.position } else { 0 };
         let place = self.tables.scan_place(slot - self.slots.start, position);
+        if position == 0 {
+            self.tables.prefetch_entries_after(slot - self.slots.start);
+        }
         let mut next = 0;
         if self.tables.get(place.index).is_some_and(|table| table.len() > 0) {
             let table = self.tables.get_mut(place.index);

@@ -119,6 +119,13 @@ impl Tables {
         self.dense.get(slot + 8).inspect(|table| table.prefetch_first_buckets());
     }
 
+    /// The same for a walk that reads each entry.
+    #[inline]
+    pub fn prefetch_entries_after(&self, slot: usize) {
+        self.prefetch_after(slot);
+        self.dense.get(slot + 3).inspect(|table| table.prefetch_first_elements());
+    }
+
     #[cold]
     fn get_sparse(&self, slot: usize) -> Option<&SlotTable> {
         self.sparse.get(self.position(slot)).filter(|(own, _)| *own == slot).map(|(_, table)| table)

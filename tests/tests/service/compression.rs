@@ -159,9 +159,9 @@ fn every_reply_about_a_collection_is_as_without_compression() {
     assert_eq!(shrunk, plain);
 }
 
-const ORDERS: usize = 4000;
+const ORDERS: usize = 6000;
 
-/// Writes about 4 MB as strings and hashes. Returns whether the server took them all.
+/// Writes about a kilobyte for each number, as a string and a hash. Returns whether the server took them all.
 fn write_orders(client: &mut TestClient, numbers: Range<usize>, state: &str) -> bool {
     let note = &document()[..450];
     numbers.step_by(50).all(|first| {
@@ -206,6 +206,16 @@ fn data_shrinks_by_default_and_stays_so_after_a_rewrite_a_restart_and_a_sync() {
     let mut client = connect(&server);
     ask_ok(&mut client, "FLUSHALL SYNC");
     wait_for_info(&mut client, "compression_tables", "0");
+}
+
+#[test]
+fn small_data_shrinks_only_under_a_small_limit() {
+    let server = start(&["--threads", "2"]);
+    let mut client = connect(&server);
+    write_orders(&mut client, 0..ORDERS / 2, "open");
+    assert_eq!(info_number(&mut client, "compression_tables"), 0);
+    ask_ok(&mut client, "CONFIG SET maxmemory 32mb");
+    wait_for_a_third(&mut client);
 }
 
 #[test]

@@ -101,6 +101,8 @@ enum Stage {
 #[derive(Default)]
 struct Trial {
     offered_bytes: usize,
+    /// What older keys have offered meanwhile.
+    walked_bytes: usize,
     ever_saved_before: u64,
     /// The most that it has saved in a trial, in 256ths.
     best_share: usize,
@@ -197,6 +199,8 @@ impl Kind {
             self.probe(offer);
         } else if offer.is_new && saving != Saving::Any {
             self.try_table(bytes, offer.is_node());
+        } else if self.trial.offered_bytes > 0 {
+            self.trial.walked_bytes = self.trial.walked_bytes.saturating_add(bytes);
         }
         let counted = if offer.is_new { &mut self.new_bytes } else { &mut self.walked_bytes };
         *counted = counted.saturating_add(bytes);
@@ -321,7 +325,8 @@ impl Kind {
         }
         let saved = self.ever_saved_bytes().wrapping_sub(self.trial.ever_saved_before).cast_signed().max(0) as usize;
         let offered = std::mem::take(&mut self.trial.offered_bytes);
-        // A walk saves too, and then a trial says nothing.
+        // A walk saves too. Such a trial would set a mark that no later one can reach, and so call for another lesson.
+        let has_walked = std::mem::take(&mut self.trial.walked_bytes) > offered / 8;
         let Some(share) = Some(saved * 256 / offered).filter(|share| *share < 256) else { return };
         let is_useless = share < 256 / 16;
         // The next collection may suit the table again.
@@ -333,7 +338,7 @@ impl Kind {
             if !std::mem::replace(&mut self.trial.has_failed, true) {
                 self.set_back();
             }
-        } else {
+        } else if !has_walked {
             self.trial.best_share = self.trial.best_share.max(share);
             if matches!(self.stage, Stage::Waiting { bytes_left: ..TRIAL_BYTES })
                 && self.table_has_saved(REVIEW_WAIT_BYTES as u64 / 4)

@@ -19,6 +19,10 @@ const SLOTS: usize = 1024;
 const WAYS: usize = 4;
 /// Nothing is counted in a smaller database, so it pays nothing.
 pub(super) const DATABASE_BYTES_MIN: usize = 512 << 10;
+/// The same where a database of that size is a small part of `maxmemory`. Below it, lessons and tables take from the system about what
+/// they save.
+const ROOMY_DATABASE_BYTES_MIN: usize = 4 << 20;
+const ROOMY_PARTS: u64 = 64;
 
 /// Names a kind.
 #[derive(Clone, Copy)]
@@ -102,18 +106,22 @@ impl Library {
     }
 
     /// Switching it off leaves shrunk keys as they are, until they change.
-    pub fn set_mode(&self, mode: Shrinking) {
+    pub fn set_mode(&self, mode: Shrinking, max_memory_bytes: u64) {
+        let small_part = if max_memory_bytes == 0 { usize::MAX } else { (max_memory_bytes / ROOMY_PARTS) as usize };
         let part_bytes_min = match mode {
             Shrinking::Off => usize::MAX,
-            Shrinking::On => DATABASE_BYTES_MIN / self.shards,
+            Shrinking::On => small_part.clamp(DATABASE_BYTES_MIN, ROOMY_DATABASE_BYTES_MIN) / self.shards,
             Shrinking::Eager => 0,
         };
-        if self.part_bytes_min.load(Relaxed) != part_bytes_min {
-            self.is_eager.store(mode == Shrinking::Eager, Relaxed);
-            self.part_bytes_min.store(part_bytes_min, Relaxed);
-            self.forget(|_| true);
-            self.wants_walk.store(mode != Shrinking::Off, Relaxed);
+        let was_on = self.is_on();
+        let was_eager = self.is_eager.swap(mode == Shrinking::Eager, Relaxed);
+        if self.part_bytes_min.swap(part_bytes_min, Relaxed) == part_bytes_min {
+            return;
         }
+        if (was_on, was_eager) != (self.is_on(), mode == Shrinking::Eager) {
+            self.forget(|_| true);
+        }
+        self.wants_walk.store(mode != Shrinking::Off, Relaxed);
     }
 
     /// Sets the memory that keys in heavy use may take beyond their shrunk forms.

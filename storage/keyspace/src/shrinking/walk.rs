@@ -68,7 +68,9 @@ impl Database {
         let position = if slot == cursor.slot { cursor.position } else { 0 };
         let mut plain = Vec::new();
         let mut stragglers = Vec::new();
-        self.entries.tables.prefetch_after(slot - self.entries.slots.start);
+        if position == 0 {
+            self.entries.tables.prefetch_entries_after(slot - self.entries.slots.start);
+        }
         cursor.position = self.entries.scan(slot, position, |entry| match entry.plain() {
             Some(entry) if entry.collection().is_some_and(|it| it.has_nodes()) => {
                 cursor.collections.push(entry.key().to_vec())
