@@ -67,6 +67,8 @@ mistakes! {
     EarlyReply => "early-reply",
     /// A read does not wait for the write that it saw.
     UnheldRead => "unheld-read",
+    /// Under a quorum, a read of a key does not wait for that key's last change.
+    UnheldKey => "unheld-key",
     /// Replay drops times to live, so expired keys return.
     ForgottenTimeToLive => "forgotten-ttl",
     /// The newest waiter for a key is served first.

@@ -59,7 +59,7 @@ fn needs_of(mistake: Mistake) -> &'static str {
             "scenes"
         }
         Mistake::HalfTransaction | Mistake::ReplicaExpires => "replication",
-        Mistake::OnePromiseTooFew | Mistake::UnconfirmedReads => "group",
+        Mistake::OnePromiseTooFew | Mistake::UnconfirmedReads | Mistake::UnheldKey => "group",
         Mistake::NamesForgotten => "group lasting=dead added:names",
         Mistake::CopyDialsOriginal => "group added:twin",
         Mistake::TailNotSent => "cluster",

@@ -22,6 +22,7 @@ pub mod hidden;
 pub mod inner_expiries;
 mod key_expiries;
 mod key_map;
+mod key_positions;
 pub mod key_sizes;
 pub mod labels;
 pub mod notify;

@@ -10,6 +10,7 @@ use crate::effects::{Effects, deletion};
 use crate::eviction::Pool;
 use crate::hidden::HiddenSlots;
 use crate::key_map::KeyMap;
+use crate::key_positions::KeyPositions;
 use crate::part_figures::PartFigures;
 use crate::shrinking::{Library, LoadWalk};
 use crate::wait_queues::WaitQueues;
@@ -114,6 +115,7 @@ pub struct Shard {
     pub stats: ShardStats,
     /// Position in the log of the last record that changed this shard: what a read that saw it must wait for.
     pub log_position: u64,
+    pub(crate) key_positions: KeyPositions,
     /// Flushed databases that a snapshot has yet to write.
     pub(crate) detached: Vec<Database>,
     /// The keys that are the first to go when memory is short.
@@ -151,6 +153,7 @@ impl Shard {
             eviction_pool: Pool::default(),
             stats: ShardStats::default(),
             log_position: 0,
+            key_positions: KeyPositions::default(),
             hasher: layout.hasher.clone(),
             audit_debt: 0,
             hidden: HiddenSlots::default(),

@@ -10,12 +10,14 @@
 //! | `buffer`, `file_queue` | the bytes that wait for the file, and how the writer takes them |
 //! | `published` | gives events to the machine of `positions`, and publishes the result |
 //! | `wishes`, `waiters` | asking for a position, and waiting for it |
+//! | `changed_keys` | which keys some records change |
 //! | `unwritten` | which reads need not wait while the disk refuses records |
 //! | `embargo` | the position that a Pub/Sub message waits for |
 
 mod append;
 pub(crate) mod backoff;
 pub(crate) mod buffer;
+pub(crate) mod changed_keys;
 pub(crate) mod disk_speed;
 pub(crate) mod embargo;
 mod file_queue;

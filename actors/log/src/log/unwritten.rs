@@ -4,12 +4,12 @@
 //! once the log has failed, so a write pays nothing for them. Writes are refused from then on, which bounds the set.
 
 use super::Log;
+use super::changed_keys::{RecordReach, each_changed_key, each_hash};
 use crate::positions::promise::Promise;
 use simurgh_protocol::Args;
 use simurgh_protocol::acl::AclRequest;
-use simurgh_protocol::command::{Categories, Command, CommandTraits, DataCommand, ShardNeed, each_key, resolve};
+use simurgh_protocol::command::{Categories, Command, CommandTraits, DataCommand, ShardNeed};
 use simurgh_storage::KeyHasher;
-use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
 use std::collections::BTreeSet;
 
 /// What a request can ask about the records that the disk has refused. The answer is always no while the log works.
@@ -62,25 +62,6 @@ fn may_show_series(command: Command) -> bool {
     spec.categories.contains(Categories::TIMESERIES) || ["dump", "memory|usage"].contains(&spec.name)
 }
 
-/// Passes on the hash of each key that a command names. Returns false if the command does not go by such names.
-fn each_hash(command: Command, args: &Args<'_>, hasher: &KeyHasher, with: &mut dyn FnMut(u64)) -> bool {
-    let spec = command.spec();
-    if command.has(CommandTraits::FORMS_KEYS) {
-        // No key spec finds the destination of SORT, but it is one of the words.
-        (1..args.len()).for_each(|at| with(hasher.key(args.at(at)).hash));
-        return true;
-    }
-    if spec.shards != ShardNeed::Keys || command.has(CommandTraits::WALKS_KEYSPACE) {
-        return false;
-    }
-    let mut has_key = false;
-    let found = each_key(spec, args, |key| {
-        has_key = true;
-        with(hasher.key(args.at(key.index)).hash);
-    });
-    found.is_ok() && has_key
-}
-
 impl UnwrittenKeys {
     /// Adds whole records and annotations that end at the position `end`.
     fn add(&mut self, bytes: &[u8], end: u64) {
@@ -90,28 +71,11 @@ impl UnwrittenKeys {
         }
     }
 
-    fn add_keys(&mut self, mut bytes: &[u8]) -> Option<()> {
+    fn add_keys(&mut self, bytes: &[u8]) -> Option<()> {
         let changes = self.changes.as_mut()?;
-        let mut ranges = Vec::new();
-        while !bytes.is_empty() {
-            if bytes.starts_with(b"#") {
-                bytes = &bytes[bytes.iter().position(|byte| *byte == b'\n')? + 1..];
-                continue;
-            }
-            ranges.clear();
-            let Parsed::Complete { length } = record::parse(bytes, &RecordLimits::default(), &mut ranges) else {
-                return None;
-            };
-            let args = Args::new(bytes, &ranges);
-            let is_framing = ["SELECT", "MULTI", "EXEC"].iter().any(|name| args.is(0, name));
-            if !record::changes_nothing(args.get(0)?) && !is_framing {
-                let command = resolve(&args).ok()?;
-                each_hash(command, &args, &self.hasher, &mut |hash| _ = changes.hashes.insert(hash)).then_some(())?;
-                changes.has_partners |= command.has(CommandTraits::REACHES_PARTNERS);
-            }
-            bytes = &bytes[length..];
-        }
-        Some(())
+        let reach = each_changed_key(bytes, &self.hasher, &mut |hash| _ = changes.hashes.insert(hash));
+        changes.has_partners |= reach == RecordReach::Partners;
+        (reach != RecordReach::AnyKey).then_some(())
     }
 }
 

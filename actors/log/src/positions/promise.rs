@@ -1,7 +1,7 @@
 //! When a reply may leave.
 //!
 //! A reply has a position: the end of the last record that it may show. That is its own record for a write, and the last
-//! change of its shards for a read. It leaves once its [`Promise`] is kept up to that position.
+//! change of its shards for a read, or under a quorum that of its keys. It leaves once its [`Promise`] is kept up to that position.
 //!
 //! | in force | promise | kept when the record is |
 //! | --- | --- | --- |

@@ -61,7 +61,7 @@ impl Context<'_> {
             shard.database(self.database).note_miss(key, &self.settings.access, &self.layout.turnover);
         }
         if let Some(lookups) = &mut self.effects.sharing {
-            let position = shard.log_position;
+            let position = shard.log_position_of(key.hash);
             lookups.position = lookups.position.max(position);
             *(if entry.is_some() { &mut lookups.hits } else { &mut lookups.misses }) += u32::from(traces.count);
         }

@@ -27,7 +27,7 @@ use crate::observers::pubsub::Publisher;
 use crate::observers::{Author, Heard, NO_CLIENT};
 use simurgh_kernel::sim_hooks::report_fact;
 use simurgh_kernel::time;
-use simurgh_log::{Embargo, Promise};
+use simurgh_log::{Embargo, Promise, RecordReach, each_changed_key};
 use simurgh_protocol::command::{Categories, Command, Origin};
 use simurgh_protocol::{ShardSet, planted, sometimes};
 use simurgh_storage::{Effects, Shards};
@@ -61,11 +61,30 @@ impl Node {
         if self.store.replication().is_replica() {
             self.note_local_writes(effects, shards);
         }
+        let are_keys_noted = self.store.log().status().waits_for_quorum && self.note_keys(effects, shards, position);
         effects.clear();
         for index in (shards.held() - ShardSet::SCRIPT_LOCK).iter() {
-            shards.shard(index).log_position = position;
+            if are_keys_noted {
+                shards.shard(index).log_position = position;
+            } else {
+                shards.shard(index).note_records(position);
+            }
         }
         Some(position)
+    }
+
+    /// Marks the keys that the records name with their position. Returns whether no other key has changed.
+    #[inline(never)]
+    fn note_keys(&self, effects: &Effects, shards: &mut (impl Shards + ?Sized), position: u64) -> bool {
+        let (layout, held) = (self.store.layout(), shards.held());
+        // A word that is only taken for a key may belong to any shard.
+        let mut note = |hash| {
+            if held.has(layout.shard_of_hash(hash)) {
+                shards.shard(layout.shard_of_hash(hash)).note_record_of(hash, position);
+            }
+        };
+        planted!(UnheldKey, return true);
+        effects.runs().all(|(_, run)| each_changed_key(run, &layout.hasher, &mut note) == RecordReach::NamedKeys)
     }
 
     /// Updates the memory gauge with the sizes of the `changed` shards. `max` is `maxmemory`.
@@ -189,7 +208,7 @@ impl Client {
         let position = store.log().append_relayed(self.shared.core(), &self.effects, self.batch.now_ms, relayed);
         self.effects.clear();
         for index in held.set().iter() {
-            held.get(index).log_position = position;
+            held.get(index).note_records(position);
             store.memory().publish(held.get(index));
         }
         self.end_hold(held);
@@ -235,7 +254,7 @@ impl Client {
         }
         let mut needed = 0;
         if change.is_some() || (promise.is_some() && !is_keyless) {
-            let seen = change.unwrap_or_else(|| HeldShards(held).last_position());
+            let seen = change.unwrap_or_else(|| self.position_read(held, promise));
             planted!(UnheldRead if change.is_none(), let seen = 0);
             needed = seen.max(self.hold.waits_for);
             if let Some(walking) = &mut self.pending.walking {
@@ -284,6 +303,18 @@ impl Client {
         if !has_changed {
             self.reply.holds.add_confirmation(&self.session, start);
         }
+    }
+
+    /// The position of the last change that a hold without changes may have seen.
+    #[inline]
+    fn position_read(&self, held: &mut ShardHold<'_>, promise: Option<Promise>) -> u64 {
+        if promise == Some(Promise::Quorum)
+            && let Some(hash) = self.only_key_read().map(NonZeroU64::get)
+            && held.set().iter().eq([self.node.store.layout().shard_of_hash(hash)])
+        {
+            return held.get(self.node.store.layout().shard_of_hash(hash)).log_position_of(hash);
+        }
+        HeldShards(held).last_position()
     }
 
     /// The hash of the only key that the hold's replies can show, if that is known without any effort.
