@@ -106,7 +106,7 @@ def simulator(plan: Plan) -> Iterator[Stage]:
         ("search-lasting", "search --lasting", plan.seeds(10, 1000), "/search/"),
         ("lasting", "mixed --lasting", plan.seeds(16, 5000), GROUPS),
         # A new primary waited for its slow saves, and was replaced by a member that was as slow.
-        ("slow-survivors", "cluster --lasting", "84003076..84003077", GROUPS),
+        ("slow-survivors", "cluster --lasting=slow-survivors", "84003076..84003077", GROUPS),
     ]:
         yield simulating(f"simulator-{name}", f"{SIMULATOR} run --scenario {scenario} --seeds {seeds}", about=about)
     yield simulating("same-seed-twice", f"{SIMULATOR} check-replay {plan.seeds(20, 200)}", about="sim/ actors/kernel/")

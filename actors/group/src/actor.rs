@@ -1,7 +1,7 @@
 //! The group's actor: gives the controller its events, and performs its actions in order.
 //!
-//! Actions wait for the saves before them, while the actor goes on. Only if a save fails or does not end does the actor wait too.
-//! The node falls silent then, and the others take it for lost.
+//! Actions wait for the saves before them, while the actor goes on. Only the end of a reign waits for no save that is late. While a save
+//! fails, the node only listens, and the others take it for lost. If the save does not end, the actor waits for it.
 
 use super::bus::{Bus, Credentials, Recognition};
 use super::data_status::DataWatch;
@@ -12,7 +12,8 @@ use super::state_file::StateFile;
 use super::{agreed, former_primary, relay, settings};
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
 use simurgh_cluster::group::{
-    Duty, GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, STATE_FILE, SavedState,
+    Assignment, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order,
+    STATE_FILE, SavedState,
 };
 use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::lock::Lock;
@@ -83,6 +84,8 @@ pub(super) struct GroupActor {
     file: Arc<StateFile>,
     /// Each with the number of the save that it waits for.
     held: VecDeque<(u64, Step)>,
+    /// The node has led, and its next duty waits for a save.
+    is_deposed: bool,
     /// The version of the configuration that the controller has.
     generation: u64,
     timer: ChildTask,
@@ -145,6 +148,7 @@ impl GroupActor {
             last_ticket: 0,
             file,
             held: VecDeque::new(),
+            is_deposed: false,
             generation: u64::MAX,
         }
     }
@@ -253,7 +257,9 @@ impl GroupActor {
 
     /// The error is the reason to end the connection that has brought the event.
     async fn step(&mut self, event: GroupEvent) -> Result<(), &'static str> {
-        self.lease.renew(&self.log, &self.pause, &self.controller);
+        if !self.file.progress().fails_awaited() {
+            self.lease.renew(&self.log, &self.pause, &self.controller);
+        }
         self.outwait_failing_disk().await;
         let saves = self.file.progress();
         self.release(saves.written);
@@ -263,6 +269,8 @@ impl GroupActor {
         for action in self.controller.on(event, status, monotonic_ms() as u64) {
             if let GroupAction::Disconnect(reason) = action {
                 verdict = Err(reason);
+            } else if matches!(action, GroupAction::SendAtOnce(..)) && saves.fails_awaited() {
+                continue;
             } else if action.may_overtake() {
                 if matches!(action, GroupAction::Save(_)) {
                     self.held.push_back((saves.asked, std::mem::take(&mut step)));
@@ -280,21 +288,52 @@ impl GroupActor {
         step.has_taken_leave = self.controller.has_taken_leave();
         self.held.push_back((self.file.progress().asked, step));
         self.release(saves.written);
+        if self.is_deposed && (saves.fails_awaited() || saves.waited_ms() > self.controller.rules().timeout_ms / 2) {
+            self.abdicate_unsaved();
+        }
         verdict
     }
 
     /// The new duty waits for a save, and lifts the fence. Until then nothing else would keep asynchronous writes from their replies.
-    fn fence_if_deposed(&self, action: &GroupAction) {
-        let ends_reign = matches!(action, GroupAction::Assign(assigned) if !matches!(assigned.duty, Duty::Lead { .. }));
-        if ends_reign && self.log.progress().led.is_some() && !self.log.status().waits_for_quorum {
+    fn fence_if_deposed(&mut self, action: &GroupAction) {
+        let GroupAction::Assign(assigned) = action else { return };
+        let leads = self.log.progress().led.is_some();
+        self.is_deposed = (leads || self.is_deposed) && !matches!(assigned.duty, Duty::Lead { .. });
+        if self.is_deposed && leads && !self.log.status().waits_for_quorum {
             self.pause.raise_fence(WriteFence::Switchover);
         }
+    }
+
+    /// Gives up the primary's role, and sends its clients to the successor. That needs no durable state: a node never leads after a
+    /// restart. Its next duty still waits for the save.
+    fn abdicate_unsaved(&mut self) {
+        let is_duty = |action: &mut GroupAction| matches!(action, GroupAction::Assign(_));
+        let is_route = |action: &mut GroupAction| matches!(action, GroupAction::Route(_));
+        let (mut duty, mut route, mut view) = (None, None, None);
+        for (_, step) in &mut self.held {
+            duty = step.actions.extract_if(.., is_duty).last().or(duty);
+            route = step.actions.extract_if(.., is_route).last().or(route);
+            view = step.view.take().or(view);
+        }
+        let Some((_, last)) = self.held.back_mut() else { return };
+        if let Some(GroupAction::Assign(next)) = duty {
+            if self.log.progress().led.is_some() {
+                self.replication.tell(RoleMessage::DutyAssigned(Assignment { duty: Duty::Idle, ..next.clone() }));
+            }
+            last.actions.push(GroupAction::Assign(next));
+        }
+        if let Some(GroupAction::Route(slots)) = route {
+            self.replication.tell(RoleMessage::SlotsAssigned(slots));
+        }
+        last.view.clone_from(&view);
+        view.into_iter().for_each(|view| self.announce(view));
     }
 
     fn release(&mut self, written: u64) {
         while let Some((_, step)) = self.held.pop_front_if(|(save, _)| *save <= written) {
             self.perform(step);
         }
+        self.is_deposed &= !self.held.is_empty();
     }
 
     fn perform(&mut self, Step { actions, view, is_vetted, may_stop, has_taken_leave }: Step) {
@@ -346,13 +385,10 @@ impl GroupActor {
         }
     }
 
-    /// Waits for a save that has failed or does not end. The node cannot learn of an election meanwhile, so it gives up its duty.
+    /// Waits for a save that does not end. The actions behind it would pile up, and no other node hears this one, so it gives up its duty.
     async fn outwait_failing_disk(&mut self) {
         let saves = self.file.progress();
-        let left =
-            Duration::from_millis(self.controller.save_patience_ms(saves.is_failing).saturating_sub(saves.waited_ms()));
-        let is_in_trouble = saves.is_saving() && (saves.is_failing || left.is_zero());
-        if !is_in_trouble || time::timeout(left, self.file.until_saved()).await.is_ok() {
+        if !saves.is_saving() || saves.waited_ms() < self.controller.save_patience_ms(saves.is_failing) {
             return;
         }
         tracing::warn!("This node waits for its disk to write {STATE_FILE}, and gives up its duty in the group");
@@ -367,11 +403,15 @@ impl GroupActor {
         self.file.until_saved().await;
     }
 
-    /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
         sim_hooks::report_fact(|| GroupFact::Stepped { view: view.clone(), is_vetted });
         self.files.kept.note_group(&view);
         agreed::follow_view(&self.configuration, &self.log, &view);
+        self.announce(view);
+    }
+
+    /// Shows the view to clients. Sentinel's events stay on this node. They never enter the change stream.
+    fn announce(&self, view: Arc<GroupView>) {
         let Some(before) = self.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };

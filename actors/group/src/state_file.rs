@@ -1,9 +1,10 @@
 //! Writes `cluster/state` on a thread of its own, so that a disk which hangs does not stop the group's thread.
 //!
-//! The file is replaced as a whole. Of the contents that come during a write, only the newest is written.
+//! The file is replaced as a whole. Of the contents that come during a write, only the newest is written. A reserve gives a full
+//! disk the room for the next contents, so the node goes on voting and learns of elections.
 
 use simurgh_cluster::group::{GroupEvent, STATE_FILE};
-use simurgh_kernel::disk::Disk;
+use simurgh_kernel::disk::{Disk, Reserve};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
@@ -14,6 +15,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const FOLDER: &str = "cluster";
+/// The reserve has room for so many files, each with a block to spare. Another writer may take the room of one.
+const RESERVED_FILES: u64 = 4;
+const BLOCK_BYTES: u64 = 4096;
 const SAVE_RETRY: Duration = Duration::from_millis(200);
 
 type SaveError = Box<dyn std::error::Error + Send + Sync>;
@@ -34,6 +38,11 @@ pub(super) struct SaveProgress {
 impl SaveProgress {
     pub fn is_saving(self) -> bool {
         self.written < self.asked
+    }
+
+    /// Whether actions wait for a write that has failed.
+    pub fn fails_awaited(self) -> bool {
+        self.is_saving() && self.is_failing
     }
 
     /// For how long a save has waited, and no write has ended.
@@ -97,17 +106,24 @@ impl StateFile {
     pub async fn keep_writing(self: Arc<Self>, disk: Arc<dyn Disk>, group: Arc<GroupHandle>) {
         // Whether the failure that was logged last has held up a save.
         let mut logged = None;
+        let mut reserve = Reserve::default();
         loop {
             let Some((bytes, before)) = self.begin_write() else {
                 self.asked.notified().await;
                 continue;
             };
-            let Err(error) = write_state(disk.as_ref(), bytes.clone(), before.written == 0).await else {
+            let room_bytes = bytes.len() as u64 + BLOCK_BYTES;
+            let mut written = write_state(disk.as_ref(), bytes.clone(), before.written == 0).await;
+            if written.is_err() && reserve.release(room_bytes) {
+                written = write_state(disk.as_ref(), bytes.clone(), before.written == 0).await;
+            }
+            let Err(error) = written else {
                 logged = None;
                 self.note_written(before.asked);
                 if before.is_saving() {
                     group.tell(GroupEvent::DataChanged);
                 }
+                reserve.fill(disk.as_ref(), &format!("{STATE_FILE}.reserve"), RESERVED_FILES * room_bytes).await;
                 continue;
             };
             if logged.replace(before.is_saving()) != Some(before.is_saving()) {

@@ -27,6 +27,8 @@ use std::time::Duration;
 
 /// The longest wait for the disk or the end of a pause, before the link acknowledges again.
 const SHORT_TICK: Duration = Duration::from_millis(5);
+/// A member that cannot apply the stream reads so far ahead. A primary takes half as much from clients that wait for their commits.
+const STALLED_BYTES_MAX: usize = 16 << 20;
 /// A member notes a place in its file after so many bytes, because it may have to serve the others from there.
 const INDEX_BYTES: u64 = 1 << 20;
 /// A new link counts as up once the member lacks no more than this. A rollout then goes on, and commits need this member.
@@ -114,8 +116,7 @@ impl PrimaryLink<'_> {
                 sent => sent?,
             }
             if applied == Applied::UntilStall {
-                let _ = time::timeout(SHORT_TICK, store.until_ready_for_changes()).await;
-                self.note_heard();
+                self.read_during_stall(&mut reader).await;
             }
             if applied != Applied::All {
                 continue;
@@ -138,6 +139,20 @@ impl PrimaryLink<'_> {
             unless(has_more_to_tell, self.receive(rest)).await.transpose()?;
             reader.strip(&mut self.input, from);
         }
+    }
+
+    /// The primary's rounds lie behind the bytes that wait for the disk or the end of a pause, and its reads need the answers.
+    async fn read_during_stall(&mut self, reader: &mut LinkReader) {
+        let (store, from) = (self.node.store(), self.input.len());
+        let read = async {
+            // The end of the link is met again once the rest is applied.
+            if from >= STALLED_BYTES_MAX || self.receive(SHORT_TICK).await.is_err() {
+                time::sleep(SHORT_TICK).await;
+            }
+        };
+        unless(store.until_ready_for_changes(), read).await;
+        reader.strip(&mut self.input, from);
+        self.note_heard();
     }
 
     /// The time that this takes does not count as silence of the primary.

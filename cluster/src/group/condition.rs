@@ -64,6 +64,11 @@ impl Hindrance {
         matches!(self, Self::LogFails | Self::SnapshotFails)
     }
 
+    /// Whether the node can sync neither a promise nor a record.
+    pub(super) fn stops_disk(self) -> bool {
+        matches!(self, Self::LogFails | Self::LogHangs)
+    }
+
     /// Whether the node cannot even send its last writes to a successor.
     pub(super) fn is_stuck(self) -> bool {
         matches!(self, Self::LogHangs | Self::Script)

@@ -9,6 +9,7 @@ mod frames;
 mod meetings;
 mod mishaps;
 mod mixed;
+mod progress;
 mod recorded;
 mod recovery;
 mod samples;
@@ -146,33 +147,60 @@ impl TestGroup {
         }
     }
 
-    /// Each primary writes a byte, and its followers sync it.
+    /// Each primary writes a byte. Its followers sync it, unless a link is cut or a disk fails.
     fn move_data(&mut self) {
-        let leads = self.nodes.iter().filter_map(|node| {
+        let leads = self.nodes.iter().enumerate().filter_map(|(index, node)| {
             let Assignment { group: Some(group), duty: Duty::Lead { epoch, .. }, .. } = node.assignment.clone()? else {
                 return None;
             };
-            Some((epoch, LogPlace { group, end: LogEnd { epoch, offset: self.now_ms } }))
+            Some((epoch, (index, LogPlace { group, end: LogEnd { epoch, offset: self.now_ms } })))
         });
-        let leads: BTreeMap<u64, LogPlace> = leads.collect();
-        for node in &mut self.nodes {
-            let silent_ms = node.data.link.map_or(0, |link| link.silent_ms + TICK_MS);
-            (node.data.link, node.data.committed) = (None, None);
-            match node.assignment.as_ref().map(|assignment| &assignment.duty) {
-                Some(Duty::Lead { epoch, .. }) => {
-                    let lead = leads.get(epoch).copied();
-                    (node.data.synced, node.data.committed) = (lead, lead.map(|place| place.end))
-                }
-                Some(Duty::Follow { epoch, .. }) => {
-                    let followed = leads.get(epoch).copied();
-                    let silent_ms = if followed.is_some() { 0 } else { silent_ms };
-                    node.data.synced = followed.or(node.data.synced);
-                    node.data.link =
-                        Some(LinkReport { epoch: *epoch, silent_ms, stalled_ms: silent_ms, is_up: followed.is_some() });
-                }
-                _ => {}
+        let leads: BTreeMap<u64, (usize, LogPlace)> = leads.collect();
+        for index in 0..self.nodes.len() {
+            let duty = self.nodes[index].assignment.as_ref().map(|assignment| assignment.duty.clone());
+            let (Some(Duty::Lead { epoch, .. }) | Some(Duty::Follow { epoch, .. })) = duty else {
+                (self.nodes[index].data.link, self.nodes[index].data.committed) = (None, None);
+                continue;
+            };
+            let fed =
+                leads.get(&epoch).filter(|(primary, _)| self.are_linked(index, *primary)).map(|(_, place)| *place);
+            let synced = fed.filter(|_| self.has_sound_disk(index));
+            let data = &mut self.nodes[index].data;
+            data.synced = synced.or(data.synced);
+            data.committed = data.committed.filter(|end| end.epoch == epoch);
+            let before = data.link.filter(|link| link.epoch == epoch);
+            let silent_ms = before.filter(|_| fed.is_none()).map_or(0, |link| link.silent_ms + TICK_MS);
+            let stalled_ms = before.filter(|_| synced.is_none()).map_or(0, |link| link.stalled_ms + TICK_MS);
+            let link = LinkReport { epoch, silent_ms, stalled_ms, is_up: fed.is_some() };
+            data.link = matches!(duty, Some(Duty::Follow { .. })).then_some(link);
+        }
+        for (primary, place) in leads.into_values() {
+            if self.commits(primary) {
+                self.nodes[primary].data.committed = Some(place.end);
             }
         }
+    }
+
+    fn are_linked(&self, one: usize, other: usize) -> bool {
+        !self.cuts.contains(&[one, other]) && !self.cuts.contains(&[other, one])
+    }
+
+    fn has_sound_disk(&self, node: usize) -> bool {
+        !self.nodes[node].data.hindrance.is_some_and(Hindrance::stops_disk)
+    }
+
+    /// Whether this node leads, and enough of its members have its last byte.
+    fn commits(&self, primary: usize) -> bool {
+        let Some(Assignment { duty: Duty::Lead { epoch, members, is_unanimous, .. }, .. }) =
+            &self.nodes[primary].assignment
+        else {
+            return false;
+        };
+        let has_byte = |node: &&TestNode| {
+            node.assignment.as_ref().is_some_and(|assignment| members.contains(&assignment.node))
+                && node.data.synced.is_some_and(|place| place.end == LogEnd { epoch: *epoch, offset: self.now_ms })
+        };
+        self.nodes.iter().filter(has_byte).count() >= copies_needed(members.len(), *is_unanimous)
     }
 
     fn deliver(&mut self, index: usize, event: GroupEvent) {
@@ -199,7 +227,7 @@ impl TestGroup {
     }
 
     fn transmit(&mut self, from: usize, to: usize, frame: Bytes) {
-        if self.cuts.contains(&[from, to]) || self.cuts.contains(&[to, from]) {
+        if !self.are_linked(from, to) {
             return;
         }
         self.talks.insert((from, to));
@@ -220,9 +248,9 @@ impl TestGroup {
     fn assign(&mut self, index: usize, assignment: Assignment) {
         let end = self.nodes[index].data.synced;
         match assignment.duty {
-            Duty::Promise { .. } if self.nodes[index].is_stalled => {}
+            Duty::Promise { .. } if self.nodes[index].is_stalled || !self.has_sound_disk(index) => {}
             Duty::Promise { epoch } => self.queue.push_back((index, GroupEvent::LogSettled { epoch, end })),
-            Duty::Lead { epoch, successor: Some(_), .. } => {
+            Duty::Lead { epoch, successor: Some(_), .. } if self.commits(index) || self.has_sound_disk(index) => {
                 self.queue.push_back((index, GroupEvent::SuccessorCaughtUp { epoch }));
             }
             Duty::Idle | Duty::Follow { .. } | Duty::Lead { .. } => {}

@@ -43,6 +43,10 @@ crate::named_enum! {
         LaggingMember = "lagging-member",
         /// The disks of all members are full. No write can commit, and the nodes must say so.
         FullMajority = "full-majority",
+        /// Any set of the group's disks is full. Reads must go on, and writes too if enough disks are left.
+        FullDisks = "full-disks",
+        /// Any set of the links between the group's nodes is cut.
+        BrokenLinks = "broken-links",
         /// A command keeps all shards for seconds: first on the primary, then on the members.
         LongCommand = "long-command",
         /// All nodes get SIGTERM under load, and start again.
@@ -84,7 +88,8 @@ impl TimelineOptions {
         self.steps = usize::from(SeededRandom::of(self.seed, "step before the lasting fault").chance(one_in));
         self.nodes = if fault.needs_three_copies() { 3 } else { self.nodes.min(5) };
         if self.course == Course::Cluster {
-            self.groups = 2;
+            let may_have_pairs = matches!(fault, LastingFault::FullDisks | LastingFault::BrokenLinks);
+            self.groups = 2 + usize::from(may_have_pairs && SeededRandom::of(self.seed, "pairs").chance(2));
             self.nodes = 6;
         }
         self.is_disk_blocking = true;

@@ -277,3 +277,15 @@ fn a_probe_of_the_primary_costs_no_silent_replica_its_place() {
     }
     assert_eq!(a.field("group_epoch"), epoch);
 }
+
+#[test]
+fn a_deposed_primary_that_cannot_save_its_state_redirects_at_once() {
+    let [a, b, _c, _d, _e] = cluster(600_000);
+    // No file can take the name of a folder.
+    wait_until("the name is free", || std::fs::create_dir(a.server.folder().join("cluster/state.new")).is_ok());
+    assert_eq!(b.ask("CLUSTER FAILOVER TAKEOVER"), "OK");
+    wait_until("the replica takes writes", || b.ask("SET k 2") == "OK");
+    let moved = format!("MOVED 7629 127.0.0.1:{}", b.server.address.port());
+    wait_until("the former primary redirects", || a.try_ask("GET k") == moved);
+    assert_eq!(a.ask("SET k 3"), moved);
+}

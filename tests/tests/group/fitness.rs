@@ -1,9 +1,10 @@
 //! A node stays alive and cannot do its part. The simulator has more faults of disks and links.
 
 use super::nodes::{GroupNode, primary_of, three, wait_until_whole};
-use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect, connect_raw, wait_until};
 use std::fs;
-use std::time::Instant;
+use std::io::{Read, Write};
+use std::time::{Duration, Instant};
 
 #[test]
 fn a_primary_that_cannot_save_its_snapshot_hands_over() {
@@ -89,4 +90,29 @@ fn a_primary_whose_disk_hangs_sends_its_clients_away() {
     wait_until("the writer is closed", || ask(&mut writer, "SET k 2") == "closed");
     assert_eq!(primary_of(&[&b, &c]).ask("SET k 3"), "OK");
     assert_eq!(a.field("group_readiness"), "log-hangs");
+}
+
+#[test]
+fn a_read_waits_only_for_the_uncommitted_writes_of_its_key() {
+    let [a, b, c] = three("--threads 1");
+    assert_eq!(a.ask("SET settled 1"), "OK");
+    // A paused member applies nothing, and still confirms reads.
+    for member in [&b, &c] {
+        assert_eq!(member.ask("CLIENT PAUSE 600000 WRITE"), "OK");
+    }
+    let mut writer = connect(&a.server);
+    writer.send(b"SET open 1\r\n").unwrap();
+    b.wait_for("group_hindrance", "no-quorum");
+    let mut reader = connect_raw(a.server.address);
+    reader.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
+    reader.write_all(b"GET open\r\n").unwrap();
+    assert!(reader.read(&mut [0; 16]).is_err(), "an uncommitted write is shown");
+    // One key in 128 shares its place with the open one.
+    let mut readers = ["settled", "missing", "absent", "unknown"].map(|key| {
+        let mut reader = connect_raw(a.server.address);
+        reader.write_all(format!("EXISTS {key}\r\n").as_bytes()).unwrap();
+        reader.set_nonblocking(true).unwrap();
+        reader
+    });
+    wait_until("another key is read", || readers.iter_mut().any(|reader| reader.read(&mut [0; 16]).is_ok()));
 }

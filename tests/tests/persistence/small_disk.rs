@@ -5,8 +5,9 @@ use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, info, info_number, read, run_background_job, send_pipeline, wait_for_info,
     wait_for_reply,
 };
+use simurgh_tests::nodes::free_port;
 use simurgh_tests::server::{Program, Server};
-use std::io::Read;
+use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
 
 /// A small file system in a mount namespace, which needs no privileges. A shell keeps the namespace alive.
@@ -68,6 +69,20 @@ fn a_full_file_system_refuses_writes_until_space_is_freed() {
     server.kill();
     server.launch().expect("it comes back");
     assert_eq!(ask(&mut connect(&server), "DBSIZE"), (acknowledged + 2).to_string());
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn a_node_of_a_cluster_saves_its_state_on_a_full_file_system() {
+    let disk = SmallFileSystem::mount("state", 2);
+    let server = disk.start_server(&["--cluster-enabled", "yes", "--group-port", &free_port().to_string()]);
+    let mut client = connect(&server);
+    ask_ok(&mut client, "CLUSTER ADDSLOTS 0");
+    let mut others = std::fs::File::create(disk.path("others")).expect("room");
+    while others.write_all(&[1; 4096]).is_ok() {}
+    for slot in 1..20 {
+        assert_eq!(ask(&mut client, &format!("CLUSTER ADDSLOTS {slot}")), "OK");
+    }
 }
 
 /// Overwrites ten keys with `megabytes` in all, as fast as the server answers. Returns their last value.

@@ -21,11 +21,13 @@ pub mod conformance;
 mod log_file;
 #[cfg(not(madsim))]
 pub(crate) mod plain;
+mod reserve;
 pub mod transfer;
 
 pub use log_file::{Done, Failure, LogFile, RawFile, Sync, SyncHandle};
 #[cfg(not(madsim))]
 pub use plain::PlainDisk;
+pub use reserve::Reserve;
 
 /// The future of a disk operation. Boxing is acceptable on these cold paths.
 pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;

@@ -31,7 +31,7 @@ use crate::positions::event::WriterEvent;
 use crate::positions::promise::{FsyncMode, Promise};
 use crate::positions::stage::AofStage;
 use simurgh_kernel::core::AbortOnUnwind;
-use simurgh_kernel::disk::{Done, Failure, LogFile, Sync};
+use simurgh_kernel::disk::{Done, Failure, LogFile, Reserve, Sync};
 use simurgh_kernel::{sim_hooks, time};
 use simurgh_protocol::rarely;
 use simurgh_storage::aof::mark::ends_with_mark;
@@ -63,7 +63,7 @@ pub(super) struct AofWriter {
     /// The queued records count towards that position. Assumed until the first look.
     is_disk_small: bool,
     /// A file without a name that keeps room for a rewrite.
-    reserve: Option<LogFile>,
+    reserve: Reserve,
     sealer: Sealer,
     spare: Vec<u8>,
     /// The position at the end of the last group that the buffer has handed over.
@@ -99,7 +99,7 @@ impl AofWriter {
             has_space: true,
             next_look: synced + STEP_BYTES_MIN,
             is_disk_small: true,
-            reserve: None,
+            reserve: Reserve::default(),
             sealer,
             spare: Vec::new(),
             taken: synced,

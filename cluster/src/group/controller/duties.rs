@@ -179,7 +179,7 @@ impl Duties {
     ) {
         let Duty::Lead { epoch: led, members, successor: None, .. } = self.duty(local) else { return };
         if led == epoch && successor != local.id() && members.contains(&successor) {
-            let is_ready = fitness.hindrance().is_some_and(Hindrance::is_stuck);
+            let is_ready = fitness.hindrance().is_some_and(Hindrance::is_stuck) && could_elect(local);
             self.handover =
                 Some(Handover { epoch, successor, is_ready, until_ms: local.deadline_ms(HANDOVER_TIMEOUTS) });
             let name = local.map().map(|map| map.name_of(successor)).unwrap_or_default();
@@ -202,8 +202,9 @@ impl Duties {
 fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -> Option<Handover> {
     // A stop has no time to wait for a silent successor, and tries another.
     let is_given_up = fitness.hindrance() == Some(Hindrance::Stopping) && local.is_down(handover.successor);
-    let is_successor_fit =
-        !is_given_up && local.peers.heard.get(&handover.successor).is_some_and(|peer| peer.beacon.can_copy());
+    let is_successor_fit = !is_given_up
+        && local.peers.heard.get(&handover.successor).is_some_and(|peer| peer.beacon.can_copy())
+        && could_elect(local);
     if local.now_ms < handover.until_ms {
         return (handover.is_ready || is_successor_fit).then_some(handover);
     }
@@ -217,19 +218,24 @@ fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -
     })
 }
 
-/// Nodes that are still copying count too. They become members, and another election would end their copies.
+/// Whether an election would end with a primary that commits. Otherwise it would only end the reads of the present one.
+pub(super) fn could_elect(local: &LocalNode) -> bool {
+    let (Ok(reign), Some(voters)) = (local.membership.reign(), local.membership.voters()) else { return false };
+    let can_write = |node: &&NodeId| !local.hindrance_of(**node).is_some_and(Hindrance::stops_disk);
+    let count = |nodes: &Members| nodes.iter().filter(can_write).filter(|node| !local.is_down(**node)).count();
+    let (members, sound) = (reign.members.len(), count(&reign.members));
+    let has_promises = sound + local.copies_needed(members) > members;
+    let would_commit = sound >= majority_of(members) || local.shape().may_go_alone();
+    // Where no disk is in trouble, the election ends once the missing nodes are back.
+    voters.iter().chain(&reign.members).all(|node| can_write(&node))
+        || (has_promises && would_commit && count(voters) >= majority_of(voters.len()))
+}
+
+/// A primary that the voters can let go on alone waits for that, unless they may have replaced it.
 fn is_cut_off(local: &LocalNode, members: &Members) -> bool {
-    let is_near =
-        |node: &&NodeId| **node == local.id() || local.peers.silent_ms(**node, local.now_ms) <= local.patience_ms();
-    let hears_most = |nodes: &Members| nodes.iter().filter(is_near).count() >= majority_of(nodes.len());
-    let awaits_members = || {
-        let data_nodes = local.map().zip(local.membership.record()).map(|(map, group)| map.data_nodes(group));
-        local.has_majority() && data_nodes.as_ref().is_some_and(hears_most)
-    };
-    let could_commit = members.iter().filter(is_near).count() >= local.copies_needed(members.len());
-    let may_be_replaced =
-        || !local.settings.rules.is_asynchronous || may_be_replaced_unseen(local, local.patience_ms());
-    !could_commit && !awaits_members() && may_be_replaced()
+    let may_be_helped = local.settings.rules.is_asynchronous || local.shape().may_go_alone();
+    !local.hears_enough(members, local.patience_ms())
+        && (!may_be_helped || may_be_replaced_unseen(local, local.patience_ms()))
 }
 
 /// Whether the voters could elect a successor without this node learning of it, to judge by whom it has heard within `lately_ms`.

@@ -42,7 +42,9 @@ impl Fitness {
             // Until a link works again, an election of this node would end as the last one did.
             Duty::Idle | Duty::Promise { .. } | Duty::Follow { .. } => {
                 let has_link = local.data.link.is_some_and(|link| link.is_up);
-                self.hindrance.filter(|earlier| *earlier == Hindrance::Unreachable && !has_link)
+                let earlier = self.hindrance.filter(|earlier| *earlier == Hindrance::Unreachable && !has_link);
+                let is_in_vain = matches!(duty, Duty::Promise { .. }) && would_be_cut_off(local);
+                is_in_vain.then_some(Hindrance::NoQuorum).or(earlier)
             }
         });
         if hindrance != self.hindrance {
@@ -115,4 +117,12 @@ impl Fitness {
             Hindrance::Loading | Hindrance::Unreachable | Hindrance::NoQuorum => false,
         })
     }
+}
+
+/// Whether this node would resign again if it won the open election.
+fn would_be_cut_off(local: &LocalNode) -> bool {
+    let rules = local.settings.rules;
+    let mut sets = local.membership.record().into_iter().flat_map(|group| &group.member_sets);
+    let members = sets.rfind(|members| members.contains(&local.id()));
+    !rules.is_asynchronous && members.is_some_and(|members| !local.hears_enough(members, stall_ms(rules.timeout_ms)))
 }

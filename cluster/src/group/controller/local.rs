@@ -5,10 +5,12 @@ use super::membership::Membership;
 use super::relocation::Relocation;
 use super::run::Run;
 use super::{DataStatus, GroupSettings};
+use crate::group::condition::Hindrance;
 use crate::group::map::{ClusterMap, copies_needed, majority_of};
-use crate::group::names::{LogEnd, LogPlace, NodeAddress, NodeId};
+use crate::group::names::{LogEnd, LogPlace, Members, NodeAddress, NodeId};
 use crate::group::node_entry::{NodeEntry, UNKNOWN_HOST};
 use crate::group::peers::{Peer, PeerTable};
+use crate::group::rules::GroupShape;
 use crate::group::versions::ProtocolVersion;
 use std::collections::BTreeMap;
 
@@ -85,6 +87,34 @@ impl LocalNode {
     /// How many of the `members` a commit of the present reign needs.
     pub fn copies_needed(&self, members: usize) -> usize {
         copies_needed(members, self.membership.reign().is_ok_and(|reign| reign.is_unanimous))
+    }
+
+    /// Its group, if this node were the primary.
+    pub fn shape(&self) -> GroupShape {
+        GroupShape {
+            data_nodes: self.data_nodes().len(),
+            cluster_nodes: self.map().map_or(0, |map| map.nodes.len()),
+            is_asynchronous: self.settings.rules.is_asynchronous,
+            needs_replica: self.data.safety.replicas_min > 0,
+        }
+    }
+
+    fn data_nodes(&self) -> Members {
+        self.map().zip(self.membership.record()).map(|(map, group)| map.data_nodes(group)).unwrap_or_default()
+    }
+
+    /// Whether this node has heard enough of the `members` for a commit within `lately_ms`. Nodes that are still copying count too.
+    /// They become members, and another election would end their copies.
+    pub fn hears_enough(&self, members: &Members, lately_ms: u64) -> bool {
+        let is_near = |node: &&NodeId| **node == self.id() || self.peers.silent_ms(**node, self.now_ms) <= lately_ms;
+        let count = |nodes: &Members| nodes.iter().filter(is_near).count();
+        let is_most = |nodes: Members| count(&nodes) >= majority_of(nodes.len());
+        count(members) >= self.copies_needed(members.len()) || (self.has_majority() && is_most(self.data_nodes()))
+    }
+
+    /// What this node's data reports, or what another node has last said about itself.
+    pub fn hindrance_of(&self, node: NodeId) -> Option<Hindrance> {
+        if node == self.id() { self.data.hindrance } else { self.peers.heard.get(&node)?.beacon.hindrance() }
     }
 
     pub fn deadline_ms(&self, timeouts: u64) -> u64 {

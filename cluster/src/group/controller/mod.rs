@@ -207,6 +207,11 @@ impl GroupController {
         self.local.map()
     }
 
+    #[cfg(test)]
+    pub(super) fn voters(&self) -> &super::Members {
+        self.local.membership.voters().expect("the node is in a group")
+    }
+
     /// The secret of the node's last map. A node of a cluster that has given up its id joins again by it.
     #[must_use]
     pub fn made_secret(&self) -> Option<MadeSecret> {

@@ -97,10 +97,7 @@ fn do_scripts_delay_verdict(local: &LocalNode) -> bool {
     let Some(map) = local.map().filter(|_| local.settings.rules.is_asynchronous) else { return false };
     let owners = map.groups.values().filter(|group| !group.slots.is_empty());
     let primaries: Vec<NodeId> = owners.filter_map(GroupRecord::shown_primary).collect();
-    let hindrance_of = |node: NodeId| {
-        if node == local.id() { local.data.hindrance } else { local.peers.heard.get(&node)?.beacon.hindrance() }
-    };
     let alive = || primaries.iter().copied().filter(|node| !local.is_down(*node));
-    let busy = alive().filter(|node| hindrance_of(*node) == Some(Hindrance::Script)).count();
+    let busy = alive().filter(|node| local.hindrance_of(*node) == Some(Hindrance::Script)).count();
     busy > 0 && alive().count() - busy < majority_of(primaries.len())
 }

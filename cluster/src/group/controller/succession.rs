@@ -3,7 +3,7 @@
 //! In a *handover* the primary holds writes back until its successor has them all, and then asks for an election. A primary that
 //! is stuck asks without waiting. The election keeps every committed write either way.
 
-use super::duties::may_be_replaced_unseen;
+use super::duties::{could_elect, may_be_replaced_unseen};
 use super::fitness::Fitness;
 use super::local::LocalNode;
 use super::switchovers::OrderedSwitchover;
@@ -60,6 +60,7 @@ impl GroupController {
         let Some(epoch) = self.duties.review_reign(&self.local, &self.fitness, &mut self.outbox) else { return };
         let hindrance = self.fitness.reason_to_hand_over(&self.local);
         if (hindrance.is_some() || self.duties.is_caretaker())
+            && could_elect(&self.local)
             && let Some(successor) = choose_heir(&self.local, &self.fitness, &self.view(), hindrance)
         {
             let reason = hindrance.map_or("had the most data and must not take over", Hindrance::describe);
@@ -94,6 +95,9 @@ impl GroupController {
         let primary = self.local.membership.reign()?.primary;
         if self.switchovers.is_full() {
             return Err("too many switchovers are waiting".to_owned());
+        }
+        if election.is_none() && !could_elect(&self.local) {
+            return Err("too few nodes can write to their disks for an election. See GROUP STATUS".to_owned());
         }
         // A member whose primary has just died is not online, and may still force an election.
         let successor = if election.is_some() { self.local.id() } else { choose_successor(&self.view(), name)? };

@@ -15,6 +15,9 @@ use std::collections::BTreeMap;
 /// A node that is no further behind than this becomes a member.
 const CAUGHT_UP_BYTES: u64 = 4 << 20;
 
+/// An election that can only repeat the last one stays open for so many timeouts. It ends at once if a link returns.
+const BACKOFF_TIMEOUTS: u64 = 30;
+
 pub(super) struct ReignPlanner<'a> {
     pub planner: &'a Planner<'a>,
     pub group: &'a GroupRecord,
@@ -101,6 +104,12 @@ impl ReignPlanner<'_> {
             }
         }
         let primary = *primary;
+        if self.is_cut_off(primary)
+            && !self.may_go_alone(primary)
+            && self.epoch_age_ms < BACKOFF_TIMEOUTS * self.planner.rules.timeout_ms
+        {
+            return None;
+        }
         let end = promises[&primary];
         sometimes!(ElectionOfSeveralSets if sets.len() > 1);
         sometimes!(PreferredNodeBehind if election.preferred.and_then(|it| promises.get(&it)).is_some_and(|it| *it < end));
@@ -131,7 +140,12 @@ impl ReignPlanner<'_> {
         let hindrance = self.beacon(node).and_then(Beacon::hindrance);
         hindrance.is_some_and(|hindrance| {
             hindrance.is_stuck() || matches!(hindrance, Hindrance::Unreachable | Hindrance::Loading)
-        })
+        }) || (self.is_cut_off(node) && !self.may_go_alone(node))
+    }
+
+    /// Whether a node that has promised hears too few members for a commit.
+    fn is_cut_off(&self, node: NodeId) -> bool {
+        self.beacon(node).is_some_and(|it| it.promise.is_some() && it.hindrance() == Some(Hindrance::NoQuorum))
     }
 
     /// The log decides. The rest only breaks ties.
@@ -262,11 +276,18 @@ impl ReignPlanner<'_> {
         let blames_member = data_nodes.len() == 2 || self.is_asynchronous();
         let silent_ms = |link: LinkReport| if blames_member { link.silent_ms } else { 0 };
         let (silent, patience_ms) = self.patience_with_members(primary);
+        // The disks of a group fill together. A primary whose own is about to refuse could never begin another epoch, nor serve reads.
+        let may_fail_alike = |member: &Beacon| {
+            member.hindrance().is_some_and(Hindrance::stops_disk)
+                && member.link.is_some()
+                && self.beacon(primary).is_some_and(|own| !own.may_lead_alone && own.synced <= member.synced)
+        };
         let is_useless = |node: &NodeId| {
             let link = self.beacon(*node).and_then(|beacon| beacon.link);
             silent.contains(node)
+                || self.is_cut_off(primary)
                 || self.has_lost_writes(*node)
-                || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy())
+                || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy() && !may_fail_alike(beacon))
                 || link.is_some_and(|link| link.stalled_ms.max(silent_ms(link)) > patience_ms)
         };
         let may_go_alone = self.may_go_alone(primary);

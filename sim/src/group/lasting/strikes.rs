@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use simurgh_cluster::group::majority_of;
 use simurgh_kernel::{core, time};
 
 use super::symptoms::{Allowance, FAILOVER_MS_MAX, SLOW_DISKS_MS_MAX, SLOW_FAILOVER_MS_MAX};
-use super::{PROBE, key_beside_probe, lasts_ms};
+use super::{PROBE, SETTLED, key_beside_probe, lasts_ms};
 use crate::client::{SimClient, try_ask};
 use crate::disk::DiskFaults;
 use crate::group::clients::DATABASE;
@@ -65,6 +66,9 @@ impl Striker {
         match fault {
             LastingFault::UnfinishedCopy => striker.begin_copy().await,
             LastingFault::LaggingMember => striker.outrun_member().await,
+            LastingFault::FullDisks => {
+                ask(primary, &format!("SET {} 1", key_beside_probe(group, SETTLED))).await;
+            }
             _ => {}
         }
         Some(striker)
@@ -153,6 +157,8 @@ impl Striker {
                 self.members.iter().for_each(|node| self.impair(*node, LastingFault::FullDisk));
                 Allowance { outage_ms: None, elections: None, full_syncs: None, may_lose: true }
             }
+            LastingFault::FullDisks => self.fill_disks(),
+            LastingFault::BrokenLinks => self.break_links(),
             LastingFault::LongCommand => self.run_long_command().await,
             LastingFault::StopOfAll => self.stop_all().await,
             LastingFault::Switchover => {
@@ -176,6 +182,46 @@ impl Striker {
             (false, true) => Allowance { outage_ms: with_primary.outage_ms, ..NOTHING },
             (false, false) => NOTHING,
         }
+    }
+
+    fn copies(&self) -> Vec<usize> {
+        self.members.iter().copied().chain([self.primary]).collect()
+    }
+
+    /// Whether the group commits if so many of its nodes can work together.
+    fn suffices(&self, copies: usize) -> bool {
+        let may_go_alone = self.members.len() == 1 || self.is_asynchronous_cluster();
+        copies >= if may_go_alone { 1 } else { majority_of(self.members.len() + 1) }
+    }
+
+    fn fill_disks(&mut self) -> Allowance {
+        let copies = self.copies();
+        let drawn = self.random.between(1, (1 << copies.len()) - 1);
+        self.victims = (0..copies.len()).filter(|place| drawn >> place & 1 == 1).map(|place| copies[place]).collect();
+        self.victims.iter().for_each(|node| self.impair(*node, LastingFault::FullDisk));
+        // Any five nodes may be the voters.
+        let voters = self.group.world.nodes.len().min(5);
+        let can_vote = voters.saturating_sub(self.victims.len()) >= majority_of(voters);
+        let can_commit = can_vote && self.suffices(copies.len() - self.victims.len());
+        Allowance { outage_ms: SLOW_FAILOVER.outage_ms.filter(|_| can_commit), ..SLOW_FAILOVER }
+    }
+
+    fn break_links(&mut self) -> Allowance {
+        let copies = self.copies();
+        let mut links = Vec::new();
+        for (place, one) in copies.iter().enumerate() {
+            links.extend(copies[..place].iter().map(|other| [*one, *other]));
+        }
+        let drawn = self.random.between(1, (1 << links.len()) - 1);
+        let cuts = Vec::from_iter((0..links.len()).filter(|place| drawn >> place & 1 == 1).map(|place| links[place]));
+        for [one, other] in &cuts {
+            self.steps.cut(*one, *other, lasts_ms(self.fault));
+            self.steps.cut(*other, *one, lasts_ms(self.fault));
+        }
+        let cuts_of = |node: &usize| cuts.iter().filter(|cut| cut.contains(node)).count();
+        self.victims = copies.iter().copied().filter(|node| cuts_of(node) > 0).collect();
+        let can_commit = copies.iter().any(|node| self.suffices(copies.len() - cuts_of(node)));
+        Allowance { outage_ms: SLOW_FAILOVER.outage_ms.filter(|_| can_commit), ..SLOW_FAILOVER }
     }
 
     fn kill(&self, node: usize) {

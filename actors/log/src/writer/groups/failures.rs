@@ -100,7 +100,7 @@ impl AofWriter {
 
     /// Gives up the reserve. Returns whether the free space is enough for all data, and must not go to a refused group instead.
     async fn finds_room_for_base(&mut self, group_bytes: u64) -> bool {
-        let had_reserve = self.reserve.take().is_some();
+        let had_reserve = self.reserve.release(u64::MAX);
         let room = self.host.measure_room(group_bytes).await;
         room.is_some_and(|room| (had_reserve || room.free_bytes < group_bytes) && room.wants_rewrite)
     }

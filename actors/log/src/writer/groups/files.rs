@@ -52,7 +52,7 @@ impl AofWriter {
         self.write_idle_seal(Sync::Data).await;
         self.note_orderly_stop().await;
         self.syncer.stop();
-        self.reserve = None;
+        self.reserve.release(u64::MAX);
         let (log, file) = (&self.log, self.file.as_ref()?);
         (log.status().stage == AofStage::On && self.synced == self.sealer.position() && log.queued_bytes() == 0).then(
             || ClosedAof {

@@ -6,7 +6,6 @@
 use super::AofWriter;
 use crate::log::Log;
 use crate::writer::host::{RoomAdvice, STEP_BYTES_MAX, WriterHost, WriterReport};
-use simurgh_kernel::disk::{LogFile, Sync};
 use simurgh_kernel::time;
 use simurgh_storage::aof::manifest::temporary_name;
 use std::io::ErrorKind;
@@ -53,7 +52,7 @@ impl AofWriter {
 
     fn must_leave_room(&self, room: Option<RoomAdvice>) -> bool {
         // A node that stops begins no rewrite.
-        let may_leave = self.reserve.is_none() && self.file.is_some() && !self.host.is_stopping();
+        let may_leave = self.reserve.bytes() == 0 && self.file.is_some() && !self.host.is_stopping();
         may_leave && room.is_some_and(|room| room.is_last_chance)
     }
 
@@ -66,20 +65,12 @@ impl AofWriter {
         if room.wants_rewrite && !self.host.rewrite().is_running {
             self.host.report(WriterReport::RewriteNeeded);
         }
-        if self.reserve.as_ref().map_or(0, LogFile::length) < room.reserve_bytes / 3 * 2 {
-            self.reserve = make_reserve(&*self.host, room.reserve_bytes).await;
+        if self.reserve.bytes() < room.reserve_bytes / 3 * 2 {
+            let path = format!("{}/{}", self.host.folder(), temporary_name("reserve"));
+            self.reserve.fill(self.host.disk(), &path, room.reserve_bytes).await;
         }
         Some(room)
     }
-}
-
-/// Takes so many bytes of the disk until the file is closed, also by a crash.
-async fn make_reserve(host: &dyn WriterHost, bytes: u64) -> Option<LogFile> {
-    let path = format!("{}/{}", host.folder(), temporary_name("reserve"));
-    let mut file = host.disk().create(&path).await.ok()?;
-    host.disk().unlink(&path).await.ok()?;
-    file.append(vec![0; usize::try_from(bytes).ok()?], Sync::No).await.result.ok()?;
-    Some(file)
 }
 
 /// Waits for the end of a rewrite that is under way or about to begin, or until that rewrite needs the writer for its cut.
