@@ -192,12 +192,6 @@ impl<E: Element> SlotTable<E> {
         prefetch(first.wrapping_add(usize::from(self.mask & 1)).cast());
     }
 
-    /// Prefetches the elements of those two buckets. This reads them, so it should come a little later.
-    #[inline]
-    pub fn prefetch_first_elements(&self) {
-        (0..=usize::from(self.mask & 1)).filter_map(|index| self.bucket(index)).for_each(Bucket::prefetch_words);
-    }
-
     /// Finds the element of a key.
     #[inline(always)]
     pub fn find(&self, hash: u64, key: &[u8]) -> Option<BucketPosition<E>> {

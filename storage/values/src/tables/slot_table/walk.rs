@@ -217,6 +217,12 @@ impl<E: Element> SlotTable<E> {
         nth_of(self.chain(index), rank).inspect(UnreadElement::prefetch)
     }
 
+    /// Prefetches the elements of the first two buckets. This reads them, so it should come a little later.
+    #[inline]
+    pub fn prefetch_first_elements(&self) {
+        (0..=usize::from(self.mask & 1)).filter_map(|index| self.bucket(index)).for_each(Bucket::prefetch_words);
+    }
+
     /// One step of a scan: calls `with` for the elements of the bucket that `cursor` names and returns the next cursor, 0 at the
     /// end. The cursor counts in reversed binary, so that a bucket visited stays visited when the table doubles or halves.
     pub fn scan(&self, cursor: u64, mut with: impl FnMut(E::View<'_>)) -> u64 {
