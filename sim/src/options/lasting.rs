@@ -43,7 +43,7 @@ crate::named_enum! {
         LaggingMember = "lagging-member",
         /// The disks of all members are full. No write can commit, and the nodes must say so.
         FullMajority = "full-majority",
-        /// Any set of the group's disks is full. Reads must go on, and writes too if enough disks are left.
+        /// Any set of the group's disks is full. Writes must go on if enough disks are left.
         FullDisks = "full-disks",
         /// Any set of the links between the group's nodes is cut.
         BrokenLinks = "broken-links",

@@ -1,7 +1,7 @@
 //! Which keys some records change. A read of any other key does not depend on those records.
 
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, CommandTraits, ShardNeed, each_key, resolve};
+use simurgh_protocol::command::{BeginSearch, Command, CommandSpec, CommandTraits, ShardNeed, each_key, resolve};
 use simurgh_storage::KeyHasher;
 use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
 
@@ -51,7 +51,7 @@ pub(super) fn each_hash(command: Command, args: &Args<'_>, hasher: &KeyHasher, w
         (1..args.len()).for_each(|at| with(hasher.key(args.at(at)).hash));
         return true;
     }
-    if spec.shards != ShardNeed::Keys || command.has(CommandTraits::WALKS_KEYSPACE) {
+    if spec.shards != ShardNeed::Keys || command.has(CommandTraits::WALKS_KEYSPACE) || has_unsure_keys(spec, args) {
         return false;
     }
     let mut has_key = false;
@@ -60,4 +60,24 @@ pub(super) fn each_hash(command: Command, args: &Args<'_>, hasher: &KeyHasher, w
         with(hasher.key(args.at(key.index)).hash);
     });
     found.is_ok() && has_key
+}
+
+/// Whether the command may use keys that its key specs do not find. They go by the first of a repeated keyword, and a handler by the last.
+pub fn has_unsure_keys(spec: &CommandSpec, args: &Args<'_>) -> bool {
+    spec.keys.iter().any(|key_spec| match key_spec.begin {
+        BeginSearch::Index(_) => false,
+        BeginSearch::Keyword { keyword, .. } => (1..args.len()).filter(|at| args.is(*at, keyword)).nth(1).is_some(),
+        BeginSearch::Unknown => true,
+    })
+}
+
+#[test]
+fn a_record_with_a_repeated_keyword_may_change_any_key() {
+    let reach_of = |request: &str| {
+        let words = request.split(' ').map(|word| format!("${}\r\n{word}\r\n", word.len()));
+        let record = format!("*{}\r\n{}", words.clone().count(), String::from_iter(words));
+        each_changed_key(record.as_bytes(), &KeyHasher::for_mode(1, false), &mut |_| {})
+    };
+    assert_eq!(reach_of("GEORADIUS g 1 1 10 km STORE a"), RecordReach::NamedKeys);
+    assert_eq!(reach_of("GEORADIUS g 1 1 10 km STORE a STORE b"), RecordReach::AnyKey);
 }

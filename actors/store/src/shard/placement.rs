@@ -1,6 +1,7 @@
 //! Placement: the slot and shard of a key, and the shards that a request needs.
 
-use simurgh_protocol::command::{BeginSearch, Command, CommandSpec, CommandTraits, KeyRange, ShardNeed, each_key};
+use simurgh_log::has_unsure_keys;
+use simurgh_protocol::command::{Command, CommandSpec, CommandTraits, KeyRange, ShardNeed, each_key};
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::{Key, Layout, scan};
 
@@ -111,16 +112,8 @@ pub(crate) fn place_key(bytes: &[u8], layout: &Layout, note: &mut impl FnMut(u64
 
 /// The shards of keys that are located by a count or a keyword. A repeated keyword is ambiguous, so it takes all shards.
 fn shards_of_specs(spec: &CommandSpec, args: &Args<'_>, layout: &Layout, note: &mut impl FnMut(u64)) -> ShardSet {
-    for key_spec in spec.keys {
-        match key_spec.begin {
-            BeginSearch::Index(_) => {}
-            BeginSearch::Keyword { keyword, .. } => {
-                if (1..args.len()).filter(|&index| args.is(index, keyword)).nth(1).is_some() {
-                    return ShardSet::below(layout.shards);
-                }
-            }
-            BeginSearch::Unknown => return ShardSet::below(layout.shards),
-        }
+    if has_unsure_keys(spec, args) {
+        return ShardSet::below(layout.shards);
     }
     let mut shards = ShardSet::EMPTY;
     let found = each_key(spec, args, |key| shards.insert(place_key(args.at(key.index), layout, note).shard()));

@@ -222,18 +222,23 @@ fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -
 pub(super) fn could_elect(local: &LocalNode) -> bool {
     let (Ok(reign), Some(voters)) = (local.membership.reign(), local.membership.voters()) else { return false };
     let can_write = |node: &&NodeId| !local.hindrance_of(**node).is_some_and(Hindrance::stops_disk);
-    let count = |nodes: &Members| nodes.iter().filter(can_write).filter(|node| !local.is_down(**node)).count();
-    let (members, sound) = (reign.members.len(), count(&reign.members));
+    // A full disk has a reserve for votes.
+    let can_vote = |node: &&NodeId| local.hindrance_of(**node) != Some(Hindrance::LogHangs);
+    let is_up = |node: &&NodeId| !local.is_down(**node);
+    let (members, sound) = (reign.members.len(), reign.members.iter().filter(can_write).filter(is_up).count());
+    let has_votes = voters.iter().filter(can_vote).filter(is_up).count() >= majority_of(voters.len());
     let has_promises = sound + local.copies_needed(members) > members;
     let would_commit = sound >= majority_of(members) || local.shape().may_go_alone();
     // Where no disk is in trouble, the election ends once the missing nodes are back.
-    voters.iter().chain(&reign.members).all(|node| can_write(&node))
-        || (has_promises && would_commit && count(voters) >= majority_of(voters.len()))
+    let are_disks_sound =
+        reign.members.iter().all(|node| can_write(&node)) && voters.iter().all(|node| can_vote(&node));
+    are_disks_sound || (has_promises && would_commit && has_votes)
 }
 
 /// A primary that the voters can let go on alone waits for that, unless they may have replaced it.
 fn is_cut_off(local: &LocalNode, members: &Members) -> bool {
-    let may_be_helped = local.settings.rules.is_asynchronous || local.shape().may_go_alone();
+    let may_go_alone = local.shape().may_go_alone() && !local.data.hindrance.is_some_and(Hindrance::stops_copy);
+    let may_be_helped = local.settings.rules.is_asynchronous || may_go_alone;
     !local.hears_enough(members, local.patience_ms())
         && (!may_be_helped || may_be_replaced_unseen(local, local.patience_ms()))
 }

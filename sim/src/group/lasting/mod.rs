@@ -29,9 +29,6 @@ fn lasts_ms(fault: LastingFault) -> u64 {
 /// In a cluster, the fault strikes the group that has this key.
 pub(super) const PROBE: &str = "probe";
 
-/// A key beside it that nobody writes while the fault lasts.
-const SETTLED: &str = "settled";
-
 /// The name of another key of that group.
 pub(super) fn key_beside_probe(group: &SimGroup, name: &str) -> String {
     if group.world.options.groups > 1 { format!("{{{PROBE}}}{name}") } else { name.to_owned() }

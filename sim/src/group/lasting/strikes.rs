@@ -7,7 +7,7 @@ use simurgh_cluster::group::majority_of;
 use simurgh_kernel::{core, time};
 
 use super::symptoms::{Allowance, FAILOVER_MS_MAX, SLOW_DISKS_MS_MAX, SLOW_FAILOVER_MS_MAX};
-use super::{PROBE, SETTLED, key_beside_probe, lasts_ms};
+use super::{PROBE, key_beside_probe, lasts_ms};
 use crate::client::{SimClient, try_ask};
 use crate::disk::DiskFaults;
 use crate::group::clients::DATABASE;
@@ -66,9 +66,6 @@ impl Striker {
         match fault {
             LastingFault::UnfinishedCopy => striker.begin_copy().await,
             LastingFault::LaggingMember => striker.outrun_member().await,
-            LastingFault::FullDisks => {
-                ask(primary, &format!("SET {} 1", key_beside_probe(group, SETTLED))).await;
-            }
             _ => {}
         }
         Some(striker)
@@ -190,8 +187,7 @@ impl Striker {
 
     /// Whether the group commits if so many of its nodes can work together.
     fn suffices(&self, copies: usize) -> bool {
-        let may_go_alone = self.members.len() == 1 || self.is_asynchronous_cluster();
-        copies >= if may_go_alone { 1 } else { majority_of(self.members.len() + 1) }
+        copies >= if self.members.len() == 1 { 1 } else { majority_of(self.members.len() + 1) }
     }
 
     fn fill_disks(&mut self) -> Allowance {
@@ -221,7 +217,9 @@ impl Striker {
         let cuts_of = |node: &usize| cuts.iter().filter(|cut| cut.contains(node)).count();
         self.victims = copies.iter().copied().filter(|node| cuts_of(node) > 0).collect();
         let can_commit = copies.iter().any(|node| self.suffices(copies.len() - cuts_of(node)));
-        Allowance { outage_ms: SLOW_FAILOVER.outage_ms.filter(|_| can_commit), ..SLOW_FAILOVER }
+        // Only the elections of a quorum back off.
+        let elections = SLOW_FAILOVER.elections.filter(|_| can_commit || !self.is_asynchronous_cluster());
+        Allowance { outage_ms: SLOW_FAILOVER.outage_ms.filter(|_| can_commit), elections, ..SLOW_FAILOVER }
     }
 
     fn kill(&self, node: usize) {

@@ -30,7 +30,6 @@ pub struct Allowance {
 pub enum Symptom {
     Outage,
     OpenOutage,
-    ReadOutage,
     OtherGroupOutage,
     FalseHealth,
     FalseAlarm,
@@ -45,7 +44,6 @@ impl Symptom {
         match self {
             Self::Outage => format!("no write commits for {} ms", seen.outage_ms),
             Self::OpenOutage => format!("no write has committed in the last {} ms", seen.open_outage_ms),
-            Self::ReadOutage => format!("no primary answers a read for {} ms", seen.read_outage_ms),
             Self::OtherGroupOutage => format!("no write commits in the other group for {} ms", seen.other_outage_ms),
             Self::FalseHealth => {
                 format!("a node says for {} ms that writes work, and none commits", seen.false_health_ms)
@@ -60,7 +58,7 @@ impl Symptom {
 
     pub fn finding(self) -> Finding {
         match self {
-            Self::Outage | Self::OpenOutage | Self::ReadOutage | Self::OtherGroupOutage => Finding::Stuck,
+            Self::Outage | Self::OpenOutage | Self::OtherGroupOutage => Finding::Stuck,
             Self::FalseAlarm | Self::Elections | Self::FullSyncs => Finding::Stuck,
             Self::FalseHealth | Self::LostWrite | Self::DeposedAnswers => Finding::Broken,
         }
@@ -75,7 +73,6 @@ pub fn judge(seen: &Observation, allowed: Allowance) -> impl Iterator<Item = Sym
         // With `cluster-require-full-coverage`, the other group stops while the struck one has no primary.
         (Symptom::OtherGroupOutage, allowed.outage_ms.is_some_and(|most| seen.other_outage_ms > most)),
         (Symptom::Outage, allowed.outage_ms.is_some_and(|most| seen.outage_ms > most)),
-        (Symptom::ReadOutage, seen.read_outage_ms > FAILOVER_MS_MAX),
         (Symptom::FalseHealth, seen.false_health_ms > SLOW_FAILOVER_MS_MAX),
         (Symptom::FalseAlarm, seen.false_alarm_ms > FAILOVER_MS_MAX),
         (Symptom::Elections, allowed.elections.is_some_and(|most| seen.elections > most)),

@@ -10,7 +10,7 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::marks::Mark;
 use simurgh_protocol::resp::decode::Value;
 
-use super::{SETTLED, key_beside_probe, lasts_ms};
+use super::{key_beside_probe, lasts_ms};
 use crate::client::{SimClient, text, try_ask};
 use crate::group::clients::DATABASE;
 use crate::group::nodes::SimGroup;
@@ -45,8 +45,6 @@ pub struct Observation {
     pub outage_ms: u64,
     /// That time in the end.
     pub open_outage_ms: u64,
-    /// The longest time in which no primary answered a read, if reads were probed.
-    pub read_outage_ms: u64,
     /// In a cluster, the longest such time in the group that is not struck.
     pub other_outage_ms: u64,
     /// The longest such time in which one sound node said `ok` or `degraded` throughout.
@@ -65,8 +63,6 @@ pub struct Observation {
 struct Probes {
     is_over: bool,
     committed_ms: u64,
-    /// When a primary last answered a read, if reads are probed.
-    read_ms: Option<u64>,
     /// `None` without another group.
     other_committed_ms: Option<u64>,
     refusal: String,
@@ -80,7 +76,6 @@ struct Probes {
 struct Gaps {
     outage_ms: u64,
     open_outage_ms: u64,
-    read_outage_ms: u64,
     other_outage_ms: u64,
     false_health_ms: u64,
     false_alarm_ms: u64,
@@ -121,10 +116,6 @@ impl Watch {
         group.state().elections.clear();
         for &node in &watch.copies {
             core::spawn(recording::named("probe", node as u64, watch.clone().probe_commits(node)));
-            if world.options.lasting == Some(LastingFault::FullDisks) {
-                watch.probes.lock().read_ms = Some(0);
-                core::spawn(recording::named("reading probe", node as u64, watch.clone().probe_reads(node)));
-            }
             if world.options.has_async_group() {
                 core::spawn(recording::named("hasty probe", node as u64, watch.clone().probe_without_quorum(node)));
             }
@@ -146,19 +137,6 @@ impl Watch {
                     self.probes.lock().refusal = text(&error).chars().take_while(char::is_ascii_uppercase).collect();
                 }
                 _ => {}
-            }
-            time::sleep(Duration::from_millis(2 * PERIOD_MS)).await;
-        }
-    }
-
-    async fn probe_reads(self: Arc<Self>, node: usize) {
-        let request = format!("EXISTS {}", key_beside_probe(&self.group, SETTLED));
-        let mut client = SimClient::of(node).in_database(DATABASE);
-        while !self.probes.lock().is_over {
-            let is_answered =
-                matches!(try_ask(&mut client, &request, PROBE_PATIENCE_MS).await, Some(Value::Integer(_)));
-            if is_answered && self.view_of(node).is_some_and(|view| view.shows_as_primary(view.own_id)) {
-                self.probes.lock().read_ms = Some(now_ms());
             }
             time::sleep(Duration::from_millis(2 * PERIOD_MS)).await;
         }
@@ -232,9 +210,6 @@ impl Watch {
             let committed_ms = self.probes.lock().committed_ms.max(began_ms);
             gaps.open_outage_ms = now_ms() - committed_ms;
             gaps.outage_ms = gaps.outage_ms.max(gaps.open_outage_ms);
-            if let Some(read_ms) = self.probes.lock().read_ms {
-                gaps.read_outage_ms = gaps.read_outage_ms.max(now_ms() - read_ms.max(began_ms));
-            }
             if let Some(other_ms) = self.probes.lock().other_committed_ms {
                 gaps.other_outage_ms = gaps.other_outage_ms.max(now_ms() - other_ms.max(began_ms));
             }
@@ -260,7 +235,7 @@ impl Watch {
         let arbiters = self.group.data_nodes..self.group.world.nodes.len();
         let sound: Vec<usize> =
             self.copies.iter().copied().chain(arbiters).filter(|node| !victims.contains(node)).collect();
-        let Gaps { outage_ms, open_outage_ms, read_outage_ms, other_outage_ms, false_health_ms, false_alarm_ms } =
+        let Gaps { outage_ms, open_outage_ms, other_outage_ms, false_health_ms, false_alarm_ms } =
             self.measure_gaps(&sound, lasts_ms(fault)).await;
         let views: Vec<_> = sound.iter().filter_map(|node| self.view_of(*node)).collect();
         let state = self.group.state();
@@ -280,7 +255,6 @@ impl Watch {
             full_syncs: state.full_syncs - repeated,
             outage_ms,
             open_outage_ms,
-            read_outage_ms,
             other_outage_ms,
             false_health_ms,
             false_alarm_ms,

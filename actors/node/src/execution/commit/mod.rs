@@ -308,7 +308,9 @@ impl Client {
     /// The position of the last change that a hold without changes may have seen.
     #[inline]
     fn position_read(&self, held: &mut ShardHold<'_>, promise: Option<Promise>) -> u64 {
+        // A command that the hold has served may have read other keys.
         if promise == Some(Promise::Quorum)
+            && self.outbox.served.is_empty()
             && let Some(hash) = self.only_key_read().map(NonZeroU64::get)
             && held.set().iter().eq([self.node.store.layout().shard_of_hash(hash)])
         {
