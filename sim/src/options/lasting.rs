@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn the_ordinary_mix_draws_every_fault() {
-        let drawn: Vec<_> = (0..4000).filter_map(|seed| TimelineOptions::draw(seed, Scenario::Mixed).lasting).collect();
+        let drawn: Vec<_> = (0..8000).filter_map(|seed| TimelineOptions::draw(seed, Scenario::Mixed).lasting).collect();
         for fault in LastingFault::ALL {
             assert!(drawn.contains(fault), "{fault}");
         }

@@ -110,7 +110,7 @@ fn a_read_waits_only_for_the_uncommitted_writes_of_its_key() {
     // One key in 128 shares its place with the open one.
     let mut readers = ["settled", "missing", "absent", "unknown"].map(|key| {
         let mut reader = connect_raw(a.server.address);
-        reader.write_all(format!("EXISTS {key}\r\n").as_bytes()).unwrap();
+        reader.write_all(format!("GET {key}\r\n").as_bytes()).unwrap();
         reader.set_nonblocking(true).unwrap();
         reader
     });
