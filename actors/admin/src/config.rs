@@ -265,14 +265,12 @@ fn cannot_listen(key: ConfigKey, error: &BindError) -> SetError {
 /// The part of an effect that follows once the new configuration is in force.
 fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
     let log = node.store().log();
-    let set_shrinking = || node.store().layout().library.set_mode(config.packing.shrinking, config.max_memory_bytes);
     match effect {
         ConfigEffect::SetFsync if node.store().log().status().is_in_group => log.tell(LogEvent::durability_of(config)),
         ConfigEffect::SetFsync if log.status().mode != FsyncMode::Off => log.tell(LogEvent::ModeSet(mode_of(config))),
         ConfigEffect::SetTimestamps => node.store().set_timestamps(config.aof_tells_time),
-        ConfigEffect::SetShrinking => set_shrinking(),
+        ConfigEffect::SetShrinking => node.store().layout().library.set_mode(config.packing.shrinking),
         ConfigEffect::LimitClients => {
-            set_shrinking();
             node.clients().enforce_limits(&node.configuration().current());
             node.store().log().tell_stream(StreamEvent::LimitsSet(BacklogLimits::of(config)));
         }

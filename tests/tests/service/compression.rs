@@ -209,16 +209,6 @@ fn data_shrinks_by_default_and_stays_so_after_a_rewrite_a_restart_and_a_sync() {
 }
 
 #[test]
-fn small_data_shrinks_only_under_a_small_limit() {
-    let server = start(&["--threads", "2"]);
-    let mut client = connect(&server);
-    write_orders(&mut client, 0..ORDERS / 2, "open");
-    assert_eq!(info_number(&mut client, "compression_tables"), 0);
-    ask_ok(&mut client, "CONFIG SET maxmemory 32mb");
-    wait_for_a_third(&mut client);
-}
-
-#[test]
 fn a_full_node_restarts_with_all_its_keys_and_within_its_limit() {
     let mut server = start(&["--maxmemory", "8mb", "--threads", "2"]);
     let mut client = connect(&server);

@@ -200,7 +200,7 @@ impl Store {
         let hash_seed = random::entropy_u64();
         let layout =
             Layout::new(shards, config.databases as usize, KeyHasher::for_mode(hash_seed, config.cluster.is_some()));
-        layout.library.set_mode(config.packing.shrinking, config.max_memory_bytes);
+        layout.library.set_mode(config.packing.shrinking);
         let spins = if cores == 1 { 0 } else { core::spins_in(SPIN) };
         let memory = Arc::new(Gauge::new(shards, allocator));
         let stats = Arc::new(Stats::new(cores));
@@ -275,8 +275,7 @@ impl Store {
     /// Makes an empty store ready for the keys of `earlier`: it hashes them alike, and knows what was learned of them.
     pub fn inherit_layout(&mut self, earlier: &Self) {
         self.layout.library = earlier.layout.library.clone();
-        let config = &self.configuration.current().config;
-        self.layout.library.set_mode(config.packing.shrinking, config.max_memory_bytes);
+        self.layout.library.set_mode(self.configuration.current().config.packing.shrinking);
         self.set_hash_seed(earlier.hash_seed);
     }
 

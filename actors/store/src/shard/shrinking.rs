@@ -28,6 +28,14 @@ const CHANGES_MIN: u64 = 10_000;
 const WARM_PARTS: usize = 16;
 const WARM_BYTES_MIN: usize = 32 << 20;
 
+/// Below this size, a lesson and its table take from the system about what they save. So a node that is written slowly waits for it, unless
+/// that is more than one part in so many of `maxmemory`. A fast load would be far beyond it before its table is there.
+const AWAITED_BYTES: usize = 4 << 20;
+const AWAITED_PARTS: usize = 64;
+/// Writes are slow after so many rounds of the timer in a row that had some, but at most so many.
+const SLOW_ROUNDS: u32 = 3;
+const SLOW_CHANGES_MAX: u64 = 1000;
+
 /// Learns each table that is due, on another thread.
 pub async fn learn(shards: Arc<ShardMailbox>) {
     let library = &shards.context.layout.library;
@@ -53,6 +61,28 @@ pub struct ShrinkTimer {
     /// The count of changes at the start of the last walk over all keys.
     walked_changes: u64,
     walks: Arc<Walks>,
+    pace: WritePace,
+}
+
+/// Tells slow and steady writes from a load.
+#[derive(Debug, Default)]
+struct WritePace {
+    changes: u64,
+    slow_rounds: u32,
+}
+
+impl WritePace {
+    /// Takes the count of changes at a round. Returns the size of a database that the first lesson waits for.
+    fn awaited_bytes(&mut self, changes: u64, max_memory_bytes: usize) -> usize {
+        let new_changes = changes.wrapping_sub(std::mem::replace(&mut self.changes, changes));
+        let is_slow = (1..=SLOW_CHANGES_MAX).contains(&new_changes);
+        self.slow_rounds = if is_slow { SLOW_ROUNDS.min(self.slow_rounds + 1) } else { 0 };
+        match max_memory_bytes {
+            _ if self.slow_rounds < SLOW_ROUNDS => 0,
+            0 => AWAITED_BYTES,
+            max => AWAITED_BYTES.min(max / AWAITED_PARTS),
+        }
+    }
 }
 
 /// What a walk leaves for the timer.
@@ -69,6 +99,9 @@ impl ShrinkTimer {
     pub fn round(&mut self, shards: &Arc<ShardMailbox>) {
         let cx = &shards.context;
         let library = &cx.layout.library;
+        let changes = cx.stats.changes.get();
+        let max_memory_bytes = cx.configuration.current().config.max_memory_bytes as usize;
+        library.await_database_of(self.pace.awaited_bytes(changes, max_memory_bytes));
         if library.has_tables() {
             library.set_warm_bytes_max(warm_bytes_max(cx));
         }
@@ -77,7 +110,6 @@ impl ShrinkTimer {
         }
         let now_ns = time::monotonic_ns();
         let is_cooling = library.has_begun() && now_ns - self.cooled_ns >= COOLING_NS;
-        let changes = cx.stats.changes.get();
         let has_changed = changes.wrapping_sub(self.walked_changes) >= self.walks.keys.load(Relaxed).max(CHANGES_MIN);
         let is_whole = now_ns >= self.walks.pause_end_ns.load(Relaxed)
             && (library.take_wish_for_walk() || (is_cooling && has_changed && library.has_busy_kinds()));
@@ -169,4 +201,15 @@ impl ShrinkWalk {
         }
         has_more
     }
+}
+
+#[test]
+fn only_slow_and_steady_writes_let_the_first_lesson_wait() {
+    let awaited = |counts: [u64; 4], max_memory_bytes| {
+        let mut pace = WritePace::default();
+        counts.map(|changes| pace.awaited_bytes(changes, max_memory_bytes))
+    };
+    assert_eq!(awaited([200, 400, 600, 800], 0), [0, 0, 4 << 20, 4 << 20]);
+    assert_eq!(awaited([200, 400, 600, 5000], 32 << 20), [0, 0, 512 << 10, 0]);
+    assert_eq!(awaited([200, 400, 400, 600], 0), [0; 4]);
 }

@@ -19,10 +19,6 @@ const SLOTS: usize = 1024;
 const WAYS: usize = 4;
 /// Nothing is counted in a smaller database, so it pays nothing.
 pub(super) const DATABASE_BYTES_MIN: usize = 512 << 10;
-/// The same where a database of that size is a small part of `maxmemory`. Below it, lessons and tables take from the system about what
-/// they save.
-const ROOMY_DATABASE_BYTES_MIN: usize = 4 << 20;
-const ROOMY_PARTS: u64 = 64;
 
 /// Names a kind.
 #[derive(Clone, Copy)]
@@ -56,6 +52,8 @@ pub struct Library {
     shards: usize,
     /// From so many bytes on, a shard's part of a database shrinks its keys.
     part_bytes_min: AtomicUsize,
+    /// The same while the timer sees no need to hurry.
+    awaited_part_bytes: AtomicUsize,
     is_eager: AtomicBool,
     slots: OnceLock<Box<[Slot]>>,
     /// The number of kinds that there ever were.
@@ -96,6 +94,7 @@ impl Library {
             tables: Mutex::default(),
             tables_made: 0.into(),
             busy_kinds: 0.into(),
+            awaited_part_bytes: 0.into(),
             has_tables: false.into(),
             wants_walk: false.into(),
             kind_wants_walk: false.into(),
@@ -106,22 +105,19 @@ impl Library {
     }
 
     /// Switching it off leaves shrunk keys as they are, until they change.
-    pub fn set_mode(&self, mode: Shrinking, max_memory_bytes: u64) {
-        let small_part = if max_memory_bytes == 0 { usize::MAX } else { (max_memory_bytes / ROOMY_PARTS) as usize };
+    pub fn set_mode(&self, mode: Shrinking) {
         let part_bytes_min = match mode {
             Shrinking::Off => usize::MAX,
-            Shrinking::On => small_part.clamp(DATABASE_BYTES_MIN, ROOMY_DATABASE_BYTES_MIN) / self.shards,
+            Shrinking::On => DATABASE_BYTES_MIN / self.shards,
             Shrinking::Eager => 0,
         };
-        let was_on = self.is_on();
-        let was_eager = self.is_eager.swap(mode == Shrinking::Eager, Relaxed);
-        if self.part_bytes_min.swap(part_bytes_min, Relaxed) == part_bytes_min {
-            return;
-        }
-        if (was_on, was_eager) != (self.is_on(), mode == Shrinking::Eager) {
+        if self.part_bytes_min.load(Relaxed) != part_bytes_min {
+            self.is_eager.store(mode == Shrinking::Eager, Relaxed);
+            self.part_bytes_min.store(part_bytes_min, Relaxed);
+            self.await_database_of(0);
             self.forget(|_| true);
+            self.wants_walk.store(mode != Shrinking::Off, Relaxed);
         }
-        self.wants_walk.store(mode != Shrinking::Off, Relaxed);
     }
 
     /// Sets the memory that keys in heavy use may take beyond their shrunk forms.
@@ -146,7 +142,13 @@ impl Library {
     #[inline]
     pub(super) fn is_on_for(&self, part_bytes: usize) -> bool {
         // A database may be small only because it has shrunk.
-        part_bytes >= self.part_bytes_min.load(Relaxed) || (self.has_tables() && self.is_on())
+        part_bytes >= self.part_bytes_min.load(Relaxed).max(self.awaited_part_bytes.load(Relaxed))
+            || (self.has_tables() && self.is_on())
+    }
+
+    /// Lets the first lesson wait until a database has so many bytes. The eager mode never waits.
+    pub fn await_database_of(&self, bytes: usize) {
+        self.awaited_part_bytes.store(if self.is_eager.load(Relaxed) { 0 } else { bytes / self.shards }, Relaxed);
     }
 
     #[inline]

@@ -43,7 +43,7 @@ fn noise(number: usize) -> Vec<u8> {
 impl Keyspace {
     fn new() -> Self {
         let layout = Layout::new(1, 2, KeyHasher::new(7));
-        layout.library.set_mode(Shrinking::On, 32 << 20);
+        layout.library.set_mode(Shrinking::On);
         Self { shard: Shard::new(0, &layout), layout, lessons: 0 }
     }
 
