@@ -103,16 +103,14 @@ fn a_read_waits_only_for_the_uncommitted_writes_of_its_key() {
     let mut writer = connect(&a.server);
     writer.send(b"SET open 1\r\n").unwrap();
     b.wait_for("group_hindrance", "no-quorum");
-    let mut reader = connect_raw(a.server.address);
-    reader.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
-    reader.write_all(b"GET open\r\n").unwrap();
-    assert!(reader.read(&mut [0; 16]).is_err(), "an uncommitted write is shown");
-    // One key in 128 shares its place with the open one.
-    let mut readers = ["settled", "missing", "absent", "unknown"].map(|key| {
+    let send_get = |key: &str| {
         let mut reader = connect_raw(a.server.address);
-        reader.write_all(format!("GET {key}\r\n").as_bytes()).unwrap();
-        reader.set_nonblocking(true).unwrap();
+        reader.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
+        reader.write_all(format!("*2\r\n$3\r\nGET\r\n${}\r\n{key}\r\n", key.len()).as_bytes()).unwrap();
         reader
-    });
+    };
+    assert!(send_get("open").read(&mut [0; 16]).is_err(), "an uncommitted write is shown");
+    // One key in 128 shares its place with the open one.
+    let mut readers = ["settled", "missing", "absent", "unknown"].map(send_get);
     wait_until("another key is read", || readers.iter_mut().any(|reader| reader.read(&mut [0; 16]).is_ok()));
 }
