@@ -3,6 +3,9 @@
 use std::ops::Range;
 
 const GROWTH_BYTES: usize = 32 << 10;
+/// The search for repeats looks at the places whose byte is a multiple of this, so that it finds the same places in each copy.
+const ANCHOR_STEP: u8 = 16;
+const SEEN_BITS: u32 = 21;
 
 /// Some records, each of one or more texts.
 #[derive(Debug, Default)]
@@ -44,8 +47,50 @@ impl Sample {
         self.bytes.len()
     }
 
+    /// Whether all bytes are about equally common and hardly anything repeats, as in encrypted or compressed values. No codebook would
+    /// help then, and this takes a small part of the time of learning one.
+    #[must_use]
+    pub fn is_noise(&self) -> bool {
+        let mut counts = [0_u64; 256];
+        self.bytes.iter().for_each(|byte| counts[usize::from(*byte)] += 1);
+        let equal_pairs: u64 = counts.iter().map(|count| count * count).sum();
+        if equal_pairs * 256 > (self.bytes.len() as u64).pow(2) / 8 * 9 {
+            return false;
+        }
+        let mut seen = vec![0_u64; 1 << (SEEN_BITS - 6)];
+        let (mut anchors, mut repeats) = (0, 0);
+        for word in self.bytes.array_windows::<8>().filter(|word| word[0].is_multiple_of(ANCHOR_STEP)) {
+            let bit =
+                (u64::from_le_bytes(*word).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - SEEN_BITS)) as usize;
+            anchors += 1;
+            repeats += seen[bit / 64] >> (bit % 64) & 1;
+            seen[bit / 64] |= 1 << (bit % 64);
+        }
+        repeats < anchors / 16
+    }
+
     /// All texts, in the order in which they came.
     pub fn texts(&self) -> impl Iterator<Item = &[u8]> {
         self.pieces.iter().map(|piece| &self.bytes[piece.range.clone()])
     }
+}
+
+#[test]
+fn random_bytes_are_noise_unless_they_repeat_or_are_spelled_out() {
+    let mut state = 1_u64;
+    let mut random = |length: usize| -> Vec<u8> {
+        let next = |_| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (state >> 56) as u8
+        };
+        (0..length).map(next).collect()
+    };
+    let shared = random(400);
+    let mut samples = [Sample::default(), Sample::default(), Sample::default()];
+    for _ in 0..128 {
+        samples[0].add(&[b"session:12345", &random(2000)]);
+        samples[1].add(&[&shared, &random(1600)]);
+        samples[2].add(&[&random(2000).iter().map(|byte| b'0' + byte % 64).collect::<Vec<_>>()]);
+    }
+    assert_eq!(samples.map(|sample| sample.is_noise()), [true, false, false]);
 }

@@ -32,6 +32,9 @@ impl Lesson {
     /// This takes up to a tenth of a second.
     #[must_use]
     pub fn learn(self) -> Learned {
+        if self.saving != Saving::Any && self.sample.is_noise() {
+            return Learned { kind: self.kind, serial: self.serial, table: None };
+        }
         let codebook = Codebook::learn(&self.sample);
         let before = self.coded_bytes(&Vec::from_iter(self.rivals.iter().map(|rival| &rival.codebook)));
         let after = self.coded_bytes(&[&codebook]);

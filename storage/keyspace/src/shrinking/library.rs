@@ -249,6 +249,10 @@ impl Library {
     fn show(&self, slot: &Slot, kind: &mut Kind, offer: &Offer<'_>) {
         let saving = self.saving();
         let is_loading = self.desk.has_loaders();
+        // The eager mode learns so often that a walk would keep changing the memory of an idle node.
+        if saving == Saving::Any && !offer.is_new && kind.table().is_some() {
+            return;
+        }
         // Loaders walk their shards again and again, and have counted these keys as new ones.
         let begins_sample = (offer.is_new || !is_loading)
             && kind.count(offer, saving)

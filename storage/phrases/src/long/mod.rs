@@ -1,4 +1,4 @@
-//! The form of a long text. It is about a quarter larger than that of a [short one](crate::codes) would be, and is decoded twice as fast.
+//! The form of a long text. It is about a quarter larger than that of a [short one](crate::codes) would be, and is quicker to decode.
 //!
 //! ```text
 //! [ number of single bytes u16 ][ bytes of each lane u16 x 4 ][ four lanes ][ tokens ][ any byte ]
