@@ -103,6 +103,16 @@ mistakes! {
     OnePromiseTooFew => "one-promise-too-few",
     /// Reads are not confirmed.
     UnconfirmedReads => "unconfirmed-reads",
+    /// With `replicated`, a member acknowledges what it has not written yet.
+    UnwrittenAck => "unwritten-ack",
+    /// A node whose machine has restarted vouches for its log.
+    TrustedReboot => "trusted-reboot",
+    /// A successor does not wait for the end of its predecessor's lease.
+    EarlySuccessor => "early-successor",
+    /// Members keep a lease no longer than the primary uses it, as if all clocks ran alike.
+    NoDriftMargin => "no-drift-margin",
+    /// A primary reads by a lease that has ended.
+    EndlessLease => "endless-lease",
     /// A link to the primary needs a fresh answer of the name server.
     NamesForgotten => "names-forgotten",
     /// A copy of a folder at another address takes the addresses of its map for true.

@@ -25,6 +25,8 @@ crate::named_enum! {
         Quorum = "quorum",
         /// `group-durability async`.
         Async = "async",
+        /// `group-durability replicated`.
+        Replicated = "replicated",
         /// A node has `appendfsync always`.
         Always = "always",
         /// A node has `appendfsync write`.
@@ -93,7 +95,7 @@ impl Feature {
     fn excludes(self, later: Self) -> bool {
         use Feature::{Administration, AimedFaults, Ambushes, BusyShards, FailingEngine, MemoryLimit};
         use Feature::{Async, Cluster, Group, Lasting, Node, Orders, Procedure, Quorum, Replicas};
-        use Feature::{Names, Twin};
+        use Feature::{Names, Replicated, Twin};
         // The bounds of a lasting fault allow for no second cause of refusals or elections.
         let is_second_fault =
             matches!((self, later), (FailingEngine | MemoryLimit | Orders | AimedFaults | Ambushes, Lasting));
@@ -106,8 +108,8 @@ impl Feature {
         let is_impossible = matches!(
             (self, later),
             (_, Replicas | Group | Cluster)
-                | (Quorum, Async)
-                | (Node | Replicas, Quorum | Async | Orders | Procedure | Names | Twin)
+                | (Quorum | Async, Async | Replicated)
+                | (Node | Replicas, Quorum | Async | Replicated | Orders | Procedure | Names | Twin)
                 | (Node, Lasting)
         );
         is_impossible || is_second_fault || precedes_procedure

@@ -66,7 +66,7 @@ pub fn migrate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) ->
         client.reply.simple("NOKEY");
         return Ok(());
     }
-    if client.session.promise() == Some(Promise::Quorum) {
+    if client.session.promise().is_some_and(Promise::needs_members) {
         if !client.effects.is_in_transaction() {
             client.commit_so_far(shards);
         }

@@ -146,7 +146,7 @@ fn relay(client: &mut Client, args: &Args<'_>, is_sharded: bool) -> Result<(), C
     if args.at(1).len() + args.at(2).len() > relay::RELAYED_BYTES_MAX {
         return Err(CommandError::Text("ERR a message in a cluster must fit into 1 GiB"));
     }
-    let waits = client.session.promise() == Some(Promise::Quorum) && !is_for_own;
+    let waits = client.session.promise().is_some_and(Promise::needs_members) && !is_for_own;
     let embargo = client.publisher().embargo.filter(|_| waits).map(|embargo| (embargo, epoch));
     let frame = relay::encode(map.id, is_sharded, args.at(1), args.at(2));
     let (bytes, bytes_max) = (frame.len(), client.live().settings.number(ConfigKey::ClusterLinkSendbufLimit));

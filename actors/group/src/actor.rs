@@ -3,6 +3,7 @@
 //! Actions wait for the saves before them, while the actor goes on. Only the end of a reign waits for no save that is late. While a save
 //! fails, the node only listens, and the others take it for lost. If the save does not end, the actor waits for it.
 
+use super::boot_watch::BootWatch;
 use super::bus::{Bus, Credentials, Recognition};
 use super::data_status::DataWatch;
 use super::dialers::Dialers;
@@ -44,6 +45,7 @@ pub(super) struct GroupArguments {
     pub saved: Option<SavedState>,
     pub listeners: Vec<Listener>,
     pub file: Arc<StateFile>,
+    pub boots: Arc<BootWatch>,
     pub entered: Arc<Notify>,
     pub loaded: oneshot::Receiver<LoadedData>,
     pub first: Option<(Order, oneshot::Sender<OrderOutcome>)>,
@@ -82,6 +84,7 @@ pub(super) struct GroupActor {
     waiting: BTreeMap<u64, oneshot::Sender<OrderOutcome>>,
     last_ticket: u64,
     file: Arc<StateFile>,
+    boots: Arc<BootWatch>,
     /// Each with the number of the save that it waits for.
     held: VecDeque<(u64, Step)>,
     /// The node has led, and its next duty waits for a save.
@@ -97,7 +100,7 @@ pub(super) struct GroupActor {
 impl GroupActor {
     /// Waits for the data, unless the node may vote without it.
     pub async fn start(
-        GroupArguments { node, settings, saved, listeners, file, entered, loaded, first }: GroupArguments,
+        GroupArguments { node, settings, saved, listeners, file, boots, entered, loaded, first }: GroupArguments,
     ) -> Self {
         let events = node.group().sentinel.lock().events.clone();
         let mut data = DataWatch::new(&node, entered);
@@ -147,6 +150,7 @@ impl GroupActor {
             waiting: BTreeMap::new(),
             last_ticket: 0,
             file,
+            boots,
             held: VecDeque::new(),
             is_deposed: false,
             generation: u64::MAX,
@@ -299,7 +303,7 @@ impl GroupActor {
         let GroupAction::Assign(assigned) = action else { return };
         let leads = self.log.progress().led.is_some();
         self.is_deposed = (leads || self.is_deposed) && !matches!(assigned.duty, Duty::Lead { .. });
-        if self.is_deposed && leads && !self.log.status().waits_for_quorum {
+        if self.is_deposed && leads && !self.log.status().durability.waits_for_members() {
             self.pause.raise_fence(WriteFence::Switchover);
         }
     }
@@ -407,6 +411,7 @@ impl GroupActor {
         sim_hooks::report_fact(|| GroupFact::Stepped { view: view.clone(), is_vetted });
         self.files.kept.note_group(&view);
         agreed::follow_view(&self.configuration, &self.log, &view);
+        self.boots.follow(&view, &self.configuration.current().settings);
         self.announce(view);
     }
 

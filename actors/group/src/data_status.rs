@@ -110,8 +110,9 @@ impl DataWatch {
             synced: self.synced,
             has_keys: self.had_keys,
             is_cache: !config.append_only,
-            is_idle: self.last_write.is_some_and(|offset| is_idle(&progress, offset)),
+            is_idle: self.last_write.is_some_and(|offset| is_idle(&progress, offset, config)),
             is_commit_awaited: progress.is_commit_awaited,
+            has_open_grant: self.log.has_open_grant(),
             link: link_of(&self.replication),
             committed: progress.committed,
             hindrance: self.hindrance(config),
@@ -121,7 +122,7 @@ impl DataWatch {
             save_ms: saves.write_ms(),
             priority: config.replication.priority,
             safety: SafetySettings {
-                waits_for_quorum: config.waits_for_quorum,
+                durability: config.group_durability,
                 memory_bytes_max: config.max_memory_bytes,
                 may_evict: config.max_memory_policy != MaxMemoryPolicy::NoEviction,
                 replicas_min: config.replication.replicas_min,
@@ -192,10 +193,14 @@ impl DataWatch {
     }
 }
 
-/// On the primary: whether no read waits for a round, and no change up to `last_write` for its commit.
-fn is_idle(progress: &LogProgress, last_write: u64) -> bool {
+/// On the primary: whether no read waits for a round, and no change up to `last_write` for the members.
+fn is_idle(progress: &LogProgress, last_write: u64, config: &Config) -> bool {
     let Some(start) = progress.led else { return true };
-    last_write <= progress.committed.map_or(start.offset, |end| end.offset) && !progress.has_open_round
+    let awaits_syncs =
+        config.group_durability.waits_for_members() && progress.committed.is_some() && progress.is_commit_awaited;
+    last_write <= progress.replicated.map_or(start.offset, |end| end.offset)
+        && !progress.has_open_round
+        && !awaits_syncs
 }
 
 fn link_of(replication: &Replication) -> Option<LinkReport> {

@@ -6,6 +6,7 @@
 //! | `start` | reads the state, binds the ports and starts the thread, before the actor runs |
 //! | `state_file` | writes the state |
 //! | `epoch_file` | where earlier epochs have ended |
+//! | `boot_watch` | lets the next start know whether the machine has restarted |
 //! | `contact_file` | tells a backup whether the node is in step |
 //! | `lease` | holds writes back after a pause of the process |
 //! | `actor` | performs the controller's actions |
@@ -28,6 +29,7 @@
 
 mod actor;
 mod agreed;
+mod boot_watch;
 mod bus;
 mod contact_file;
 mod core_watch;

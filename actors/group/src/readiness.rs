@@ -28,8 +28,8 @@ fn is_deleted(configuration: &Configuration, view: &GroupView) -> bool {
 
 /// Why a write with this node's `group-durability` would not commit here.
 pub fn own_hindrance(node: &Node, view: &GroupView) -> Option<Hindrance> {
-    let waits_for_quorum = node.configuration().current().config.waits_for_quorum;
-    view.node(view.own_id)?.hindrance.filter(|hindrance| waits_for_quorum || !hindrance.concerns_members())
+    let waits_for_members = node.configuration().current().config.group_durability.waits_for_members();
+    view.node(view.own_id)?.hindrance.filter(|hindrance| waits_for_members || !hindrance.concerns_members())
 }
 
 /// Both in one word, which is `ok` for a fit node.

@@ -84,10 +84,8 @@ pub(super) async fn send_messages(bus: Arc<Bus>) {
 async fn is_released(node: &Node, embargo: &Embargo, epoch: u64) -> bool {
     let position = poll_fn(|cx| embargo.position_or_wake(cx.waker()).map_or(Poll::Pending, Poll::Ready)).await;
     let is_same_role = || node.store().replication().epoch() == epoch;
-    node.store()
-        .news()
-        .until(Topic::Log, || node.store().log().kept(Promise::Quorum) >= position || !is_same_role())
-        .await;
+    let promise = embargo.promise_with(None).unwrap_or(Promise::Quorum);
+    node.store().news().until(Topic::Log, || node.store().log().kept(promise) >= position || !is_same_role()).await;
     is_same_role()
 }
 

@@ -1,6 +1,7 @@
 //! Starts a node's part in a group: at its start, or by GROUP CREATE.
 
 use super::actor::{GroupActor, GroupArguments};
+use super::boot_watch::{self, BootWatch};
 use super::state_file::StateFile;
 use super::users_file::{self, OpenEdits, USERS_FILE};
 use super::{agreed, contact_file, epoch_file, sentinel_port, settings, users};
@@ -16,9 +17,10 @@ use simurgh_kernel::{random, time};
 use simurgh_log::{LogEvent, StreamEvent};
 use simurgh_node::Node;
 use simurgh_node::listening::{BindError, bind_port};
-use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::config::{ConfigKey, GroupDurability};
 use simurgh_replication::role;
 use simurgh_store::control::group::{LoadedData, OrderOutcome};
+use simurgh_store::persistence::boot_marks;
 use simurgh_store::services;
 use std::io;
 use std::sync::Arc;
@@ -69,6 +71,7 @@ pub struct PreparedGroup {
     sentinel: Vec<Listener>,
     file_core: Core,
     edits: Option<OpenEdits>,
+    boots: Arc<BootWatch>,
 }
 
 impl PreparedGroup {
@@ -87,8 +90,12 @@ impl PreparedGroup {
         if saved.is_none() && !settings::asks_for_group(&node.configuration().current().settings) {
             return Ok(None);
         }
-        let mut edits = None;
+        let (mut edits, mut boots) = (None, BootWatch::default());
         if let Some(saved) = &saved {
+            boots = BootWatch::new(
+                boot_marks::find_stale(node.store().disk().as_ref()).await.map_err(GroupError::Unreadable)?,
+            );
+            node.store().log().note_grant();
             node.store().files().kept.expect_members();
             users::put_in_force(node, saved.users());
             edits = OpenEdits::find(node, declared, saved.users()).await;
@@ -101,15 +108,17 @@ impl PreparedGroup {
             }
         }
         let is_new = !saved.as_ref().is_some_and(SavedState::has_been_in_group);
-        let mut prepared = Self { saved, edits, ..Self::new(node)? };
+        let mut prepared = Self { saved, edits, boots: Arc::new(boots), ..Self::new(node)? };
+        prepared.settings.may_lack_unsynced = prepared.boots.has_stale_marks() && !prepared.settings.is_arbiter;
         if is_new && prepared.settings.is_sharded {
             prepared.settings.nodes_file = read_nodes_file(node).await?;
         }
+        prepared.boots.mark(node).await;
         let held = node.store().shards().suspend().await;
         role::handle_now(node, &held, RoleEvent::GroupWaits);
         let live = node.configuration().current();
         node.store().log().tell(LogEvent::durability_of(&live.config));
-        if live.config.waits_for_quorum {
+        if live.config.group_durability == GroupDurability::Quorum {
             tracing::info!("group-durability quorum: every write is synced, whatever appendfsync says");
         }
         Ok(Some(prepared))
@@ -129,7 +138,7 @@ impl PreparedGroup {
         node.group().publish(Arc::new(GroupView { service: settings.service.clone(), ..GroupView::empty() }));
         node.store().log().tell(LogEvent::GroupEntered);
         node.store().log().tell_stream(StreamEvent::GroupEntered);
-        Ok(Self { settings, saved: None, listeners, core, sentinel, file_core, edits: None })
+        Ok(Self { settings, saved: None, listeners, core, sentinel, file_core, edits: None, boots: Arc::default() })
     }
 
     /// Starts the actor before the data is loaded, and lets the node `listen`. If its files have edits of users that the group may
@@ -159,7 +168,7 @@ impl PreparedGroup {
     }
 
     fn spawn(self, node: &Arc<Node>, first: Option<(Order, oneshot::Sender<OrderOutcome>)>) -> LoadingGroup {
-        let Self { settings, saved, listeners, core, sentinel, file_core, .. } = self;
+        let Self { settings, saved, listeners, core, sentinel, file_core, boots, .. } = self;
         let file = Arc::new(StateFile::default());
         let supervisor = node.store().supervisor();
         let writing = file.clone().keep_writing(node.store().disk().clone(), node.group().clone());
@@ -167,12 +176,15 @@ impl PreparedGroup {
         let entered = Arc::new(Notify::new());
         let watched = (node.clone(), entered.clone());
         file_core.spawn(supervisor.restarting(services::EPOCH_FILE, watched, epoch_file::keep_writing));
+        let marked = (node.clone(), boots.clone());
+        file_core.spawn(supervisor.restarting(services::BOOT_MARKS, marked, boot_watch::keep_marking));
         file_core.spawn(supervisor.restarting(services::CONTACT_FILE, node.clone(), contact_file::keep_writing));
         file_core.spawn(supervisor.restarting(services::USERS_FILE, node.clone(), users_file::keep_writing));
         node.group().keep_core(file_core);
         let (loading, loaded) = oneshot::channel();
         sentinel_port::sockets::serve(node, sentinel);
-        let arguments = GroupArguments { node: node.clone(), settings, saved, listeners, file, entered, loaded, first };
+        let arguments =
+            GroupArguments { node: node.clone(), settings, saved, listeners, file, boots, entered, loaded, first };
         core.spawn(supervisor.actor(services::GROUP, &node.group().mailbox, GroupActor::start(arguments)));
         node.group().keep_core(core);
         LoadingGroup(loading)

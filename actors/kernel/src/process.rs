@@ -6,7 +6,9 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
-pub use source::{about, anonymous_bytes, container_memory_limit, cpu_times, main_thread_cpu_times, resident_bytes};
+pub use source::{
+    about, anonymous_bytes, boot_id, container_memory_limit, cpu_times, main_thread_cpu_times, resident_bytes,
+};
 
 /// Processor time in seconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -84,6 +86,11 @@ mod source {
     use nix::sys::resource::{UsageWho, getrusage};
     use nix::sys::time::{TimeVal, TimeValLike};
 
+    /// A text that changes whenever the machine starts. It is empty if the system does not tell.
+    pub fn boot_id() -> String {
+        figures::boot_id()
+    }
+
     /// Bytes of memory that the process occupies.
     pub fn resident_bytes() -> u64 {
         figures::resident_bytes()
@@ -140,6 +147,10 @@ mod source {
     #![allow(missing_docs, reason = "the real functions document these")]
 
     use super::{About, CpuTimes};
+
+    pub fn boot_id() -> String {
+        crate::simulation::power_cuts().to_string()
+    }
 
     pub fn resident_bytes() -> u64 {
         0

@@ -4,6 +4,8 @@
 pub mod preemption;
 pub mod threads;
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use madsim::runtime::{Handle, Runtime};
@@ -13,6 +15,16 @@ use crate::net::faults::Faults;
 use crate::net::wires;
 use crate::time;
 use threads::Thread;
+
+thread_local! {
+    /// How often each machine has lost its power.
+    static POWER_CUTS: RefCell<BTreeMap<NodeId, u64>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// The same for the caller's machine.
+pub(crate) fn power_cuts() -> u64 {
+    POWER_CUTS.with_borrow(|cuts| cuts.get(&madsim::plugin::node()).copied().unwrap_or(0))
+}
 
 /// Lets a closed pipe end the process quietly, as in `simurgh-sim | head`. Otherwise the next `println!` would panic.
 #[allow(unsafe_code, reason = "the standard library ignores this signal, and has no call to undo that")]
@@ -70,6 +82,7 @@ impl Machine {
     /// Like `kill`, but peers notice nothing until the machine is up again.
     pub fn lose_power(&self) {
         wires::power_lost(self.id);
+        POWER_CUTS.with_borrow_mut(|cuts| *cuts.entry(self.id).or_default() += 1);
         self.end_tasks();
     }
 
@@ -88,6 +101,17 @@ impl Machine {
     /// Steps the machine's wall clock, and sets its drift in microseconds a second.
     pub fn step_clock(&self, step_us: i64, drift_ppm: i64) {
         time::step_clock(self.id, step_us, drift_ppm);
+    }
+
+    /// The machine's clock for leases.
+    #[must_use]
+    pub fn lease_ns(&self) -> u64 {
+        time::lease_ns_of(self.id)
+    }
+
+    /// Makes that clock run fast or slow. No server may have run on the machine yet.
+    pub fn set_lease_gain(&self, per_thousand: i64) {
+        time::set_lease_gain(self.id, per_thousand);
     }
 
     /// Whether the caller runs on it.

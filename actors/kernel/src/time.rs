@@ -6,7 +6,7 @@ use std::time::Duration;
 #[cfg(madsim)]
 mod timer;
 
-pub use source::{monotonic_ns, stand_still, thread_cpu_ns, ticks, ticks_to_ns, wall_us};
+pub use source::{lease_ns, monotonic_ns, stand_still, thread_cpu_ns, ticks, ticks_to_ns, wall_us};
 #[cfg(madsim)]
 pub use timer::{sleep, timeout};
 #[cfg(not(madsim))]
@@ -105,6 +105,12 @@ mod source {
         clock_ns(ClockId::CLOCK_MONOTONIC).saturating_sub(start)
     }
 
+    /// Nanoseconds of a clock that goes on while the machine is suspended. Only differences mean anything.
+    #[inline]
+    pub fn lease_ns() -> u64 {
+        clock_ns(crate::os::figures::SUSPENSION_CLOCK)
+    }
+
     /// Asks the C library, because rustix finds no vDSO in a static binary and would make a system call each time.
     fn read_clock(clock: ClockId) -> libc::timespec {
         *clock.now().expect("every system has these clocks").as_ref()
@@ -179,10 +185,25 @@ mod source {
 
     thread_local! {
         static CLOCKS: RefCell<BTreeMap<NodeId, Clock>> = const { RefCell::new(BTreeMap::new()) };
+        /// The nanoseconds that each machine's clock for leases gains in a microsecond.
+        static LEASE_GAINS: RefCell<BTreeMap<NodeId, i64>> = const { RefCell::new(BTreeMap::new()) };
     }
 
     pub fn monotonic_ns() -> u64 {
         u64::try_from(TimeHandle::current().elapsed().as_nanos()).expect("a simulation is short")
+    }
+
+    pub fn lease_ns() -> u64 {
+        lease_ns_of(madsim::plugin::node())
+    }
+
+    pub fn lease_ns_of(machine: NodeId) -> u64 {
+        let gain = LEASE_GAINS.with_borrow(|gains| gains.get(&machine).copied().unwrap_or(0));
+        monotonic_ns() / 1000 * (1000 + gain).cast_unsigned()
+    }
+
+    pub fn set_lease_gain(machine: NodeId, per_thousand: i64) {
+        LEASE_GAINS.with_borrow_mut(|gains| gains.insert(machine, per_thousand));
     }
 
     /// Simulated work takes no time.
@@ -233,7 +254,7 @@ mod source {
 }
 
 #[cfg(madsim)]
-pub(crate) use source::{step_clock, wall_us_of};
+pub(crate) use source::{lease_ns_of, set_lease_gain, step_clock, wall_us_of};
 
 #[cfg(all(test, not(madsim)))]
 mod tests {

@@ -18,7 +18,7 @@ mod positions;
 mod writer;
 
 pub use log::buffer::{IncrementSwitch, NextIncrement};
-pub use log::changed_keys::{RecordReach, each_changed_key, has_unsure_keys};
+pub use log::changed_keys::{RecordReach, each_changed_key};
 pub use log::embargo::Embargo;
 pub use log::message::ClosedAof;
 pub use log::observer::{HostFuture, LogFact, LogObserver};

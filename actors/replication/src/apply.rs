@@ -263,7 +263,7 @@ impl StreamApplier {
         self.unsynced.extend((!lacks_write).then_some(head));
         self.note_syncs();
         let applied = if withholds { 0 } else { head.offset };
-        Some(ReplicaReport { applied: Some(applied), synced: self.synced, round: None }.encode())
+        Some(ReplicaReport { applied: Some(applied), synced: self.synced, ..ReplicaReport::default() }.encode())
     }
 
     /// Returns whether more of the stream is on the disk than before.

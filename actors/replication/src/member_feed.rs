@@ -8,11 +8,11 @@
 use super::LinkError;
 use super::primary_link::TICK;
 use super::replica_link::ReplicaLink;
-use simurgh_cluster::group::{LinkFrame, LinkTerms};
+use simurgh_cluster::group::{LinkFrame, LinkTerms, MemberAck};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::{core, time};
-use simurgh_log::{LogEvent, Pacer, StreamHead, Wish};
-use simurgh_protocol::config::Config;
+use simurgh_log::{LogEvent, LogProgress, Pacer, StreamHead, Wish};
+use simurgh_protocol::config::{Config, GroupDurability};
 use simurgh_store::news::Topic;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -37,6 +37,7 @@ pub(super) fn idle_rest(config: &Config) -> Duration {
 #[derive(Debug, Default)]
 pub(super) struct MemberFeed {
     sent: LinkFrame,
+    told_commit: u64,
     /// The last round that the member has answered.
     answered_round: u64,
     /// The stream's offset at the start of the link, until the member has synced it.
@@ -64,11 +65,23 @@ impl ReplicaLink<'_> {
     pub(super) async fn write_stream(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
         let Some(claim) = self.profile.member else { return self.write(bytes).await };
         let log = self.node.store().log();
-        let committed = log.progress().committed.filter(|end| end.epoch == claim.epoch);
+        let LogProgress { committed, replicated, .. } = log.progress();
+        let [committed, replicated] =
+            [committed, replicated].map(|end| end.filter(|end| end.epoch == claim.epoch).map_or(0, |end| end.offset));
+        // A frame has room for one offset, and a commit is the rarer news.
+        let is_news = std::mem::replace(&mut self.feed.told_commit, committed) < committed;
+        let offset = if is_news { committed } else { replicated };
         let tells_time = self.node.store().log().stream().verbatim_from.is_some();
-        let terms = LinkTerms { is_unhurried: self.feed.is_unhurried, tells_time };
-        self.feed.sent =
-            LinkFrame { committed_offset: committed.map_or(0, |end| end.offset), round: log.begin_round(), terms };
+        // The round comes first. If it renews the lease, the terms then say so.
+        let round = log.begin_round();
+        let is_replicated = log.status().durability == GroupDurability::Replicated;
+        let terms = LinkTerms {
+            is_unhurried: self.feed.is_unhurried,
+            tells_time,
+            is_replicated,
+            is_offset_unsynced: offset > committed,
+        };
+        self.feed.sent = LinkFrame { committed_offset: offset, round, terms };
         let mut frame = std::mem::take(&mut self.feed.frame);
         frame.clear();
         self.feed.sent.encode(bytes, &mut frame);
@@ -77,14 +90,13 @@ impl ReplicaLink<'_> {
         Ok(())
     }
 
-    /// The member has synced up to `offset`, and has answered `round`.
-    pub(super) fn note_member_ack(&mut self, claim: MemberClaim, offset: u64, round: u64) {
+    pub(super) fn note_member_ack(&mut self, claim: MemberClaim, ack: MemberAck) {
         let store = self.node.store();
         let core = self.client.core();
-        self.feed.answered_round = round;
-        store.log().tell(LogEvent::Acked { member: claim, offset, round, core });
+        self.feed.answered_round = ack.round;
+        store.log().tell(LogEvent::Acked { member: claim, ack, core });
         // The member serves reads once what it has at first is committed. An earlier wish could drop this very member.
-        if let Some(first) = self.feed.first_offset.take_if(|first| *first <= offset) {
+        if let Some(first) = self.feed.first_offset.take_if(|first| *first <= ack.synced) {
             store.log().want(core, Wish::OffsetCommitted(first));
         }
         store.news().announce(Topic::Log);
@@ -96,6 +108,7 @@ impl ReplicaLink<'_> {
         let rest = idle_rest(&node.configuration().current().config);
         let mut head = node.store().log().stream().marked_head;
         let (mut sent, mut hurried_offset, mut patience, mut pacer) = (head, 0, heartbeat, Pacer::default());
+        let mut awaited_offset = 0;
         self.feed.first_offset = head.map(|head| head.offset);
         node.store().log().want(core, Wish::MarkSynced(head.map_or(0, |head| head.file_position)));
         loop {
@@ -108,8 +121,12 @@ impl ReplicaLink<'_> {
                 sent = Some(head);
             }
             self.write_stream(&bytes).await?;
+            let is_awaited = !self.feed.is_unhurried || self.feed.sent.terms.is_replicated;
+            if let Some(head) = sent.filter(|sent| is_awaited && sent.offset > awaited_offset) {
+                (awaited_offset, patience) = (head.offset, NOTICE_DELAY);
+            }
             if let Some(head) = sent.filter(|sent| !self.feed.is_unhurried && sent.offset > hurried_offset) {
-                (hurried_offset, patience) = (head.offset, NOTICE_DELAY);
+                hurried_offset = head.offset;
                 node.store().log().want(core, Wish::MarkSynced(head.file_position));
                 if bytes.len() < FULL_FRAME_BYTES && node.store().log().status().is_paced() {
                     self.wait(pacer.after(node.store().log(), core, head.file_position)).await?;
@@ -118,7 +135,7 @@ impl ReplicaLink<'_> {
             // Lets this core's clients run, so that one frame carries all their changes.
             core::yield_now().await;
             bytes.clear();
-            patience = if self.feed.sent.committed_offset < hurried_offset {
+            patience = if self.feed.sent.committed_offset < awaited_offset {
                 (patience * 2).min(heartbeat)
             } else {
                 heartbeat
@@ -136,7 +153,8 @@ impl ReplicaLink<'_> {
     fn poll_due(&mut self, cx: &mut Context<'_>, bytes: &mut Vec<u8>) -> Poll<Result<Option<StreamHead>, LinkError>> {
         let store = self.node.store();
         let reader = self.reader.as_ref().expect("a sync has its reader");
-        let (round, is_asynchronous) = (self.feed.sent.round, !store.log().status().waits_for_quorum);
+        let (round, syncs_on_demand) =
+            (self.feed.sent.round, store.log().status().durability != GroupDurability::Quorum);
         // This is read before the stream, so the frame has all that is wanted.
         let asked = store.log().poll_asked(cx.waker());
         let is_round_due = asked.round > round && self.feed.answered_round >= round;
@@ -148,8 +166,8 @@ impl ReplicaLink<'_> {
         let is_reached = |head: &StreamHead| reader.offset().is_ok_and(|offset| offset >= head.offset);
         let sent_before = self.feed.sent_position;
         let position_of = |head: StreamHead| if is_reached(&head) { head.file_position } else { sent_before };
-        let is_sync_due = is_asynchronous && self.feed.take_due_sync(asked.position, head.map(position_of));
-        self.feed.is_unhurried = is_asynchronous && !is_sync_due;
+        let is_sync_due = syncs_on_demand && self.feed.take_due_sync(asked.position, head.map(position_of));
+        self.feed.is_unhurried = syncs_on_demand && !is_sync_due;
         if head.is_some() || is_round_due || is_sync_due { Poll::Ready(Ok(head)) } else { Poll::Pending }
     }
 }

@@ -1,6 +1,7 @@
 //! A member's side of its link to the primary.
 //!
-//! It applies what arrives at once, and acknowledges each sync unasked. Its own clients' replies wait until the primary says that
+//! It applies what arrives at once, and acknowledges each sync unasked, and with `replicated` each write of its file.
+//! Its own clients' replies wait until the primary says that
 //! what they saw is committed.
 
 use super::apply::StreamApplier;
@@ -11,12 +12,14 @@ use super::rewind::Rewound;
 use super::{CORE, LinkError};
 use crate::role::news::LinkHealth;
 use crate::role::state::RoleState;
-use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
+use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LinkTerms, LogEnd, MemberAck};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time::seconds_since;
 use simurgh_kernel::{sim_hooks, time};
 use simurgh_log::{LogEvent, Promise, StreamEvent, StreamHead, Wish};
+use simurgh_protocol::config::GroupDurability;
+use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
@@ -39,14 +42,18 @@ const CAUGHT_UP_BYTES: u64 = 1 << 20;
 struct MemberProgress {
     unsynced: Checkpoints,
     uncommitted: Checkpoints,
+    unreplicated: Checkpoints,
     synced_offset: u64,
+    /// What the primary waits for in the file, without a sync.
+    unwritten: Checkpoints,
+    written_offset: u64,
     /// The position of the file whose sync is awaited, and since when.
     awaited: Option<(u64, u64)>,
-    /// The log has been asked to wake the link at this position.
-    wakes_at: u64,
+    /// The log has been asked to wake the link at these positions of a sync and of a write.
+    wakes_at: [u64; 2],
     /// Reads are served once this offset is committed. Earlier changes have no positions that replies could wait for.
     readable_from: Option<u64>,
-    told: Option<(u64, u64)>,
+    told: Option<MemberAck>,
     indexed_offset: u64,
     has_caught_up: bool,
 }
@@ -92,7 +99,7 @@ impl PrimaryLink<'_> {
         let (mut splitter, mut reader, mut progress) =
             (CommandSplitter::default(), LinkReader::default(), MemberProgress::default());
         reader.strip(&mut self.input, 0);
-        let mut knows_terms = false;
+        let (mut knows_terms, mut granted_round) = (false, 0);
         let rest = idle_rest(&self.node.configuration().current().config);
         loop {
             if reader.has_begun && !std::mem::replace(&mut knows_terms, true) {
@@ -100,13 +107,24 @@ impl PrimaryLink<'_> {
             }
             let applied = self.apply_as_member(&mut splitter, &mut applier).await?;
             let head = store.log().stream().marked_head.ok_or_else(|| self.give_up_copy())?;
+            if reader.has_been_replicated && granted_round < reader.newest.round {
+                granted_round = reader.newest.round;
+                store.log().note_grant();
+            }
             // A round is answered only by a node that has promised no later epoch since it received the round.
             check_epoch(self.node.store(), self.epoch)?;
-            if reader.take_wish_for_sync(applied == Applied::All) | applier.take_question() {
+            // A member with another mode could lose an unsynced write without knowing it.
+            let is_awaited = reader.newest.terms.is_replicated;
+            let tells_writes = is_awaited && store.log().status().durability == GroupDurability::Replicated;
+            if reader.take_wish_for_sync(applied == Applied::All)
+                | applier.take_question()
+                | (is_awaited && !tells_writes)
+            {
                 store.log().want(CORE, Wish::MarkSynced(head.file_position));
             }
             let has_file = self.note_head(&mut progress, &head);
-            self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
+            let unwritten = if tells_writes { self.note_written(&mut progress, &head) } else { None };
+            self.note_commit(&mut progress, &reader, &head);
             progress.has_caught_up |=
                 reader.has_begun && reader.newest.committed_offset.saturating_sub(head.offset) <= CAUGHT_UP_BYTES;
             self.note_health(&progress, has_file && applied != Applied::UntilStall);
@@ -122,16 +140,23 @@ impl PrimaryLink<'_> {
                 continue;
             }
             let from = self.input.len();
-            let synced = poll_fn(|cx| {
-                let Some((position, _)) = progress.awaited else { return Poll::Pending };
-                if std::mem::replace(&mut progress.wakes_at, position) != position {
-                    store.log().wake_when_kept(CORE, Promise::Synced, position, cx.waker());
+            let awaited =
+                [(Promise::Synced, progress.awaited.map(|(position, _)| position)), (Promise::InForce, unwritten)];
+            let kept = poll_fn(|cx| {
+                for ((promise, position), wakes_at) in awaited.into_iter().zip(&mut progress.wakes_at) {
+                    let Some(position) = position else { continue };
+                    if std::mem::replace(wakes_at, position) != position {
+                        store.log().wake_when_kept(CORE, promise, position, cx.waker());
+                    }
+                    if store.log().kept(promise) >= position {
+                        return Poll::Ready(());
+                    }
                 }
-                if store.log().kept(Promise::Synced) >= position { Poll::Ready(()) } else { Poll::Pending }
+                Poll::Pending
             });
             let has_more_to_tell = async {
                 if has_file {
-                    synced.await;
+                    kept.await;
                 } else {
                     store.news().until(Topic::State, || store.log().status().stage.is_as_promised()).await;
                 }
@@ -185,6 +210,7 @@ impl PrimaryLink<'_> {
         }
         progress.unsynced.push(head.offset, head.file_position);
         progress.uncommitted.push(head.offset, head.file_position);
+        progress.unreplicated.push(head.offset, head.file_position);
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
         let synced = log.kept(Promise::Synced);
         let has_file = log.status().stage.is_as_promised();
@@ -205,17 +231,41 @@ impl PrimaryLink<'_> {
         has_file
     }
 
-    /// Releases the replies of this node's clients up to the committed offset.
-    fn note_commit(&self, progress: &mut MemberProgress, offset: u64, applied: u64) {
-        let store = self.node.store();
-        let position = progress.uncommitted.position_within(offset).filter(|_| offset > 0);
-        progress.uncommitted.forget_before(offset);
-        if let Some(position) = position.filter(|position| *position > store.log().kept(Promise::Quorum)) {
-            store.log().tell(LogEvent::CommitHeard { position, core: CORE });
-            let epoch = self.member.map_or(0, |claim| claim.epoch);
-            sim_hooks::report_fact(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(applied) }));
+    /// Notes what the file has of all that was applied. Returns the next position that it lacks.
+    fn note_written(&self, progress: &mut MemberProgress, head: &StreamHead) -> Option<u64> {
+        let log = self.node.store().log();
+        progress.unwritten.push(head.offset, head.file_position);
+        let written = log.kept(Promise::InForce);
+        planted!(UnwrittenAck, let written = head.file_position);
+        if log.status().stage.is_as_promised() {
+            progress.written_offset = progress.unwritten.offset_within(written).unwrap_or(progress.written_offset);
+            progress.unwritten.forget_before(progress.written_offset);
         }
-        if offset > 0 && progress.readable_from.is_some_and(|from| from <= offset) {
+        progress.unwritten.position_after(written)
+    }
+
+    /// Releases the replies of this node's clients up to the committed and the replicated offset.
+    fn note_commit(&self, progress: &mut MemberProgress, reader: &LinkReader, head: &StreamHead) {
+        let store = self.node.store();
+        let take = |checkpoints: &mut Checkpoints, offset| {
+            let position = checkpoints.position_within(offset).filter(|_| offset > 0);
+            checkpoints.forget_before(offset);
+            position.unwrap_or(0)
+        };
+        let offset = reader.newest.committed_offset;
+        let committed = take(&mut progress.uncommitted, reader.synced_offset);
+        let mut replicated = take(&mut progress.unreplicated, offset);
+        // An asynchronous primary shows its own clients everything, and commits only once a second.
+        let LinkTerms { is_unhurried, is_replicated, .. } = reader.newest.terms;
+        if is_unhurried && !is_replicated && store.log().status().durability == GroupDurability::Replicated {
+            replicated = head.file_position;
+        }
+        if committed > store.log().kept(Promise::Quorum) || replicated > store.log().kept(Promise::Replicated) {
+            store.log().tell(LogEvent::CommitHeard { committed, replicated, core: CORE });
+            let epoch = self.member.map_or(0, |claim| claim.epoch);
+            sim_hooks::report_fact(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(head.offset) }));
+        }
+        if reader.synced_offset > 0 && progress.readable_from.is_some_and(|from| from <= reader.synced_offset) {
             store.log().tell(LogEvent::CopyTrusted);
         }
     }
@@ -230,12 +280,14 @@ impl PrimaryLink<'_> {
     }
 
     async fn acknowledge(&mut self, progress: &mut MemberProgress, applied: u64, round: u64) -> Result<(), LinkError> {
-        let news = Some((progress.synced_offset, round));
+        let ack = MemberAck { synced: progress.synced_offset, written: progress.written_offset, round };
+        let news = Some(ack);
         if std::mem::replace(&mut progress.told, news) == news && seconds_since(self.sent_ns) < 1 {
             return Ok(());
         }
         let applied = if self.node.store().awaits_base() { 0 } else { applied };
-        let report = ReplicaReport { applied: Some(applied), synced: Some(progress.synced_offset), round: Some(round) };
+        let written = (ack.written > ack.synced).then_some(ack.written);
+        let report = ReplicaReport { applied: Some(applied), synced: Some(ack.synced), round: Some(round), written };
         if let Some(MemberClaim { node, epoch, .. }) = self.member {
             sim_hooks::report_fact(|| GroupFact::Acknowledged { node, epoch });
         }

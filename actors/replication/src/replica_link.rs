@@ -19,6 +19,7 @@ use super::link_pace::LinkPace;
 use super::member_feed::MemberFeed;
 use crate::role::news::ReplicaNews;
 use crate::role::state::RoleState;
+use simurgh_cluster::group::MemberAck;
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
@@ -367,8 +368,8 @@ impl ReplicaLink<'_> {
                 self.applied = applied;
                 self.pace.note_applied();
             }
-            if let (Some(claim), Some(offset), Some(round)) = (self.profile.member, report.synced, report.round) {
-                self.note_member_ack(claim, offset, round);
+            if let (Some(claim), Some(synced), Some(round)) = (self.profile.member, report.synced, report.round) {
+                self.note_member_ack(claim, MemberAck { synced, written: report.written.unwrap_or(0), round });
             }
             self.node.store().news().announce(Topic::Replicas);
         }

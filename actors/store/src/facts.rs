@@ -132,6 +132,8 @@ pub enum GroupFact {
     Committed(LogPlace),
     /// The same, as a position in its own file.
     FileCommitted { epoch: u64, group: GroupId, position: u64 },
+    /// A majority has written a primary's epoch up to this place, and has not synced it.
+    Replicated(LogPlace),
     /// The target of a migration will answer a mark with `offset`, and its file has the keys up to `position`.
     Marked { group: GroupId, offset: u64, position: u64 },
     /// The primary of `epoch` lets the replies of reads go.
@@ -152,6 +154,7 @@ pub(crate) fn report_of_log(fact: LogFact) {
         LogFact::FileCommitted(EpochStart { group, epoch, .. }, position) => {
             report_fact(|| GroupFact::FileCommitted { epoch, group, position });
         }
+        LogFact::Replicated(place) => report_fact(|| GroupFact::Replicated(place)),
         LogFact::ReadsConfirmed(epoch) => report_fact(|| GroupFact::ReadsConfirmed { epoch }),
     }
 }

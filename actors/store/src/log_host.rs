@@ -10,7 +10,7 @@ use crate::persistence::manifest_file::{
 };
 use crate::persistence::snapshotter::SnapshotJob;
 use crate::persistence::snapshotter::room::RoomMeter;
-use crate::persistence::{AofLocation, DataFolder, Store, write_new};
+use crate::persistence::{AofLocation, DataFolder, Store, boot_marks, write_new};
 use crate::role::Replication;
 use crate::services;
 use crate::stats::Stats;
@@ -56,7 +56,11 @@ pub fn start_writer(
 /// Closes the file for good, once no connection appends any more. Returns how it ends, unless it lacks a change.
 pub async fn close_writer(store: &Store) -> Option<ClosedAof> {
     store.shutdown.note_connections_gone();
-    store.log.close().await
+    let closed = store.log.close().await;
+    if closed.is_some() && store.log.status().is_in_group {
+        boot_marks::remove_own(store.disk.as_ref()).await;
+    }
+    closed
 }
 
 impl Store {
@@ -210,6 +214,10 @@ impl WriterHost for Host {
 
     fn note_orderly_stop(&self, position: u64) -> HostFuture<'_, ()> {
         Box::pin(note_orderly_stop(&self.folder, &self.news, position))
+    }
+
+    fn note_failed_sync(&self) -> HostFuture<'_, ()> {
+        Box::pin(boot_marks::spoil(self.disk()))
     }
 
     fn fail(&self, why: String) -> HostFuture<'_, ()> {

@@ -47,6 +47,7 @@ services! {
     GROUP = "group", "supervisor", StopNode;
     STATE_FILE = "state_file", "group", StopNode;
     CONTACT_FILE = "contact_file", "group", Restart;
+    BOOT_MARKS = "boot_marks", "group", Restart;
     EPOCH_FILE = "epoch_file", "group", Restart;
     USERS_FILE = "users_file", "group", Restart;
     BUS = "bus", "group", Restart;

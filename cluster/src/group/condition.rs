@@ -2,6 +2,7 @@
 //! Elections, the status and the health checks all read it from there.
 
 use super::names::NodeId;
+use simurgh_protocol::config::GroupDurability;
 
 /// Why a node commits no writes as the primary, or would commit none if it were elected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,8 +79,8 @@ impl Hindrance {
 /// The directives that decide which writes are kept. They apply to the whole group once their node is the primary.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SafetySettings {
-    /// `group-durability quorum`.
-    pub waits_for_quorum: bool,
+    /// `group-durability`.
+    pub durability: GroupDurability,
     /// `maxmemory`.
     pub memory_bytes_max: u64,
     /// `maxmemory-policy` is not `noeviction`.
@@ -92,7 +93,7 @@ impl SafetySettings {
     /// Each directive with its value.
     pub(super) fn directives(self) -> [(&'static str, String); 4] {
         [
-            ("group-durability", if self.waits_for_quorum { "quorum" } else { "async" }.to_owned()),
+            ("group-durability", self.durability.name().to_owned()),
             ("maxmemory", self.memory_bytes_max.to_string()),
             ("maxmemory-policy", if self.may_evict { "one that evicts" } else { "noeviction" }.to_owned()),
             ("min-replicas-to-write", self.replicas_min.to_string()),
@@ -114,6 +115,10 @@ pub(super) struct Condition {
     pub safety: Option<SafetySettings>,
     /// Its copy may lack writes that it has acknowledged, so its promise does not count in an election.
     pub has_lost_writes: bool,
+    /// Its copy may lack what it has acknowledged without a sync, in this epoch or an earlier one.
+    pub unsure_epoch: Option<u64>,
+    /// A primary may still read by a lease that this node has granted.
+    pub has_open_grant: bool,
     /// `appendonly no`.
     pub is_cache: bool,
     /// On a primary: it has no write or read that waits for a commit.

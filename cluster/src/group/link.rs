@@ -20,22 +20,34 @@ pub struct LinkTerms {
     pub is_unhurried: bool,
     /// The stream has `PING <second>` before the first write of each second.
     pub tells_time: bool,
+    /// Replies wait until the member has written this frame, and its answer to the round grants a lease.
+    pub is_replicated: bool,
+    /// A majority has written the frame's offset, and may not have synced it.
+    pub is_offset_unsynced: bool,
 }
 
 impl LinkTerms {
     fn bits(self) -> u64 {
-        u64::from(self.is_unhurried) | u64::from(self.tells_time) << 1
+        u64::from(self.is_unhurried)
+            | u64::from(self.tells_time) << 1
+            | u64::from(self.is_replicated) << 2
+            | u64::from(self.is_offset_unsynced) << 3
     }
 
     fn from_bits(bits: u64) -> Self {
-        Self { is_unhurried: bits & 1 != 0, tells_time: bits & 2 != 0 }
+        Self {
+            is_unhurried: bits & 1 != 0,
+            tells_time: bits & 2 != 0,
+            is_replicated: bits & 4 != 0,
+            is_offset_unsynced: bits & 8 != 0,
+        }
     }
 }
 
 /// What a header says besides the length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkFrame {
-    /// 0 until the epoch has committed its first record.
+    /// What the member may show. 0 until the epoch has committed its first record.
     pub committed_offset: u64,
     /// The member answers it while it still follows this epoch.
     pub round: u64,
@@ -61,8 +73,12 @@ impl LinkFrame {
 pub struct LinkReader {
     /// The highest values of all headers so far.
     pub newest: LinkFrame,
+    /// The highest offset that a majority has synced.
+    pub synced_offset: u64,
     /// Whether a header has arrived.
     pub has_begun: bool,
+    /// Whether any header has had [`LinkTerms::is_replicated`].
+    pub has_been_replicated: bool,
     is_sync_wanted: bool,
     header: Vec<u8>,
     /// Bytes of the current frame that have not arrived.
@@ -101,11 +117,16 @@ impl LinkReader {
     fn take_header(&mut self) {
         let Some(mut header) = self.header.get(..HEADER_BYTES) else { return };
         self.missing = header.get_u32_le() as usize;
-        self.newest.committed_offset = self.newest.committed_offset.max(header.get_u64_le());
+        let offset = header.get_u64_le();
+        self.newest.committed_offset = self.newest.committed_offset.max(offset);
         let word = header.get_u64_le();
         self.newest.round = self.newest.round.max(word & ((1 << TERMS_SHIFT) - 1));
         self.newest.terms = LinkTerms::from_bits(word >> TERMS_SHIFT);
         self.is_sync_wanted |= !self.newest.terms.is_unhurried;
+        if !self.newest.terms.is_offset_unsynced {
+            self.synced_offset = self.synced_offset.max(offset);
+        }
+        self.has_been_replicated |= self.newest.terms.is_replicated;
         self.has_begun = true;
         self.header.clear();
     }

@@ -7,6 +7,7 @@ use super::names::{GroupId, LogEnd, Members, NodeAddress, NodeId, is_valid_name}
 use super::node_entry::NodeEntry;
 use super::versions::ProtocolVersion;
 use simurgh_protocol::SlotSet;
+use simurgh_protocol::config::GroupDurability;
 
 /// The most runs that a beacon vouches for.
 pub(super) const TRUSTED_RUNS_MAX: usize = 64;
@@ -184,6 +185,11 @@ impl Beacon {
     pub fn hindrance(&self) -> Option<Hindrance> {
         let stopping = self.is_stopping.then_some(Hindrance::Stopping);
         stopping.or(self.condition.hindrance).or(self.is_disk_failing.then_some(Hindrance::LogFails))
+    }
+
+    /// `None` in version 3 of the protocol.
+    pub fn durability(&self) -> Option<GroupDurability> {
+        self.condition.safety.map(|safety| safety.durability)
     }
 
     /// Whether the sender says that it hears `node`.

@@ -3,7 +3,7 @@
 //!
 //! Raft agrees on a small *map*: the nodes, the primary, and the members whose copies count. Data does not go through Raft.
 //! In a *cluster* the map has several groups, and says which slots each owns.
-//! Members follow the primary's change stream, and a reply waits until a majority of them has synced it.
+//! Members follow the primary's change stream, and a reply waits until a majority of them has written or synced it.
 //!
 //! | file | subject |
 //! | --- | --- |
@@ -21,6 +21,7 @@
 //! | `saved`, `nodes_file` | the file that a node keeps between starts; the one that Redis has kept |
 //! | `custody` | which keys a node may give up |
 //! | `quorum` | the primary's count of acknowledgements |
+//! | `read_lease` | for how long a primary may answer reads without asking its members |
 //! | `ticket`, `peer_ticket` | how a member, or a node of another group, proves who it is |
 //! | `link` | the frames on the stream's link to a member |
 //! | `view`, `status`, `sentinel`, `slot_map` | the group as operators, Sentinel's clients and cluster clients see it |
@@ -40,6 +41,7 @@ mod peer_ticket;
 mod peers;
 mod planner;
 mod quorum;
+mod read_lease;
 pub mod relay;
 mod rules;
 mod saved;
@@ -68,7 +70,8 @@ pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, Nod
 pub use node_entry::{Announced, NodeEntry};
 pub use nodes_file::{NODES_FILE_BYTES_MAX, NodesFile};
 pub use peer_ticket::PeerTicket;
-pub use quorum::{Checkpoints, Quorum};
+pub use quorum::{Checkpoints, MemberAck, Quorum};
+pub use read_lease::{ReadLease, grant_end_ns};
 pub use rules::{FailoverRules, GroupShape};
 pub use saved::{CONTACT_FILE, STATE_FILE, SavedState};
 pub use slot_map::{ClientRoute, EndpointType, SlotMap, cluster_id};

@@ -2,6 +2,8 @@
 //!
 //! Members acknowledge offsets of the change stream. Replies wait for positions of this node's append-only file.
 //! [`Checkpoints`] translate between the two.
+//!
+//! One rule counts two things. What a majority has synced is *committed*. What it has written to its files is *replicated*.
 
 use super::map::copies_needed;
 use super::names::{Members, NodeId};
@@ -52,42 +54,79 @@ impl Checkpoints {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default)]
-struct Progress {
-    synced_offset: u64,
-    round: u64,
+/// The highest of the `values` that `needed` of them reach.
+fn reached_by(needed: usize, values: impl Iterator<Item = u64> + Clone) -> u64 {
+    values.clone().filter(|value| values.clone().filter(|other| other >= value).count() >= needed).max().unwrap_or(0)
+}
+
+/// What a member tells its primary.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MemberAck {
+    /// It has synced the stream up to this offset.
+    pub synced: u64,
+    /// Its file has the stream up to this offset, and it would know if a restart had lost that.
+    pub written: u64,
+    /// It still followed the epoch after it had received this round.
+    pub round: u64,
+}
+
+/// The count of one kind of acknowledgement.
+#[derive(Clone, Debug, Default)]
+struct Tally {
+    checkpoints: Checkpoints,
+    own_position: u64,
+    /// The offset and the position that a majority has. `None` until that includes the epoch's first record.
+    reached: Option<(u64, u64)>,
+}
+
+impl Tally {
+    fn position_within(&self, offset: u64) -> u64 {
+        self.checkpoints.position_within(offset).unwrap_or(0)
+    }
+
+    /// The position that `needed` members have, if the others have these `offsets` and the primary has `own`.
+    fn position_of(&self, needed: usize, offsets: impl Iterator<Item = u64> + Clone, own: u64) -> u64 {
+        reached_by(needed, offsets.map(|offset| self.position_within(offset)).chain([own]))
+    }
+
+    fn count(&mut self, needed: usize, offsets: impl Iterator<Item = u64> + Clone, first_offset: u64) {
+        let own_offset = self.checkpoints.offset_within(self.own_position).unwrap_or(0);
+        let offset = reached_by(needed, offsets.clone().chain([own_offset]));
+        if offset >= first_offset {
+            let position = self.position_of(needed, offsets, self.own_position);
+            let (earlier_offset, earlier_position) = self.reached.unwrap_or_default();
+            self.reached = Some((offset.max(earlier_offset), position.max(earlier_position)));
+            self.checkpoints.forget_before(offset);
+        }
+    }
 }
 
 /// The acknowledgements of one epoch.
 #[derive(Debug)]
 pub struct Quorum {
     /// The members besides the primary.
-    others: BTreeMap<NodeId, Progress>,
+    others: BTreeMap<NodeId, MemberAck>,
     /// Every member takes the place of a majority.
     is_unanimous: bool,
-    checkpoints: Checkpoints,
     /// The end of the epoch's first record. Nothing is committed before that record is: an election prefers the later epoch,
     /// so a write of an earlier one is not safe merely because a majority has it.
     first_offset: u64,
-    own_position: u64,
-    committed_offset: Option<u64>,
-    committed_position: Option<u64>,
+    synced: Tally,
+    written: Tally,
 }
 
 impl Quorum {
     /// An epoch whose first record ends at `offset` of the stream and at `position` of the primary's file.
     #[must_use]
     pub fn new(primary: NodeId, members: &Members, offset: u64, position: u64) -> Self {
-        let mut checkpoints = Checkpoints::default();
-        checkpoints.push(offset, position);
+        let mut tally = Tally::default();
+        tally.checkpoints.push(offset, position);
         Self {
-            others: members.iter().filter(|node| **node != primary).map(|node| (*node, Progress::default())).collect(),
-            checkpoints,
+            others: members.iter().filter(|node| **node != primary).map(|node| (*node, MemberAck::default())).collect(),
             is_unanimous: false,
             first_offset: offset,
-            own_position: 0,
-            committed_offset: None,
-            committed_position: None,
+            synced: tally.clone(),
+            written: tally,
         }
     }
 
@@ -109,85 +148,89 @@ impl Quorum {
         self.others.is_empty()
     }
 
-    /// Notes a place up to which the stream is being sent.
-    pub fn note_sent(&mut self, offset: u64, position: u64) {
-        self.checkpoints.push(offset, position);
+    fn needed(&self) -> usize {
+        copies_needed(self.others.len() + 1, self.is_unanimous)
     }
 
-    /// The primary's own file is synced up to `position`.
-    pub fn note_own_sync(&mut self, position: u64) {
-        self.own_position = self.own_position.max(position);
+    /// Notes a place up to which the stream is being sent.
+    pub fn note_sent(&mut self, offset: u64, position: u64) {
+        self.synced.checkpoints.push(offset, position);
+        self.written.checkpoints.push(offset, position);
+    }
+
+    /// The primary's own file is `synced` up to one position, and may count as `written` up to another.
+    pub fn note_own_file(&mut self, synced: u64, written: u64) {
+        self.synced.own_position = self.synced.own_position.max(synced);
+        self.written.own_position = self.written.own_position.max(written).max(synced);
         self.count();
     }
 
-    /// A node has synced up to `offset`, and still followed this epoch after it had received `round`.
-    pub fn note_ack(&mut self, node: NodeId, offset: u64, round: u64) {
-        if let Some(progress) = self.others.get_mut(&node) {
-            progress.synced_offset = progress.synced_offset.max(offset);
-            progress.round = progress.round.max(round);
+    /// Counts what a node has told.
+    pub fn note_ack(&mut self, node: NodeId, ack: MemberAck) {
+        if let Some(known) = self.others.get_mut(&node) {
+            known.synced = known.synced.max(ack.synced);
+            known.written = known.written.max(ack.written).max(ack.synced);
+            known.round = known.round.max(ack.round);
             self.count();
         }
-    }
-
-    /// The highest value that a majority has reached.
-    fn of_majority(&self, own: u64, of: impl Fn(&Progress) -> u64) -> u64 {
-        let values = || self.others.values().map(&of).chain([own]);
-        let members = self.others.len() + 1;
-        let needed = copies_needed(members, self.is_unanimous);
-        values().filter(|value| values().filter(|other| other >= value).count() >= needed).max().unwrap_or(0)
     }
 
     /// The position that is committed once `offset` is.
     #[must_use]
     pub fn position_within(&self, offset: u64) -> u64 {
-        self.checkpoints.position_within(offset).unwrap_or(0)
-    }
-
-    /// The position that a majority has if the primary has synced up to `own`.
-    fn position_of_majority(&self, own: u64) -> u64 {
-        self.of_majority(own, |progress| self.position_within(progress.synced_offset))
+        self.synced.position_within(offset)
     }
 
     /// Up to this position, a commit waits for nothing but the primary's own disk.
     #[must_use]
     pub fn copied_position(&self) -> u64 {
-        self.position_of_majority(u64::MAX)
+        self.synced.position_of(self.needed(), self.others.values().map(|ack| ack.synced), u64::MAX)
     }
 
     fn count(&mut self) {
-        let own_offset = self.checkpoints.offset_within(self.own_position).unwrap_or(0);
-        let offset = self.of_majority(own_offset, |progress| progress.synced_offset);
-        let position = self.position_of_majority(self.own_position);
-        if offset >= self.first_offset {
-            self.committed_offset = self.committed_offset.max(Some(offset));
-            self.committed_position = self.committed_position.max(Some(position));
-            self.checkpoints.forget_before(offset);
+        let needed = self.needed();
+        self.synced.count(needed, self.others.values().map(|ack| ack.synced), self.first_offset);
+        // An election may prefer another epoch until the first record is on the disks.
+        if self.synced.reached.is_some() {
+            self.written.count(needed, self.others.values().map(|ack| ack.written), self.first_offset);
         }
     }
 
     /// The offset that a majority has synced. `None` until that includes the epoch's first record.
     #[must_use]
     pub fn committed_offset(&self) -> Option<u64> {
-        self.committed_offset
+        self.synced.reached.map(|(offset, _)| offset)
     }
 
     /// The same as a position of the primary's file.
     #[must_use]
     pub fn committed_position(&self) -> Option<u64> {
-        self.committed_position
+        self.synced.reached.map(|(_, position)| position)
+    }
+
+    /// The offset that a majority has written. `None` before the first commit.
+    #[must_use]
+    pub fn replicated_offset(&self) -> Option<u64> {
+        self.written.reached.max(self.synced.reached).map(|(offset, _)| offset)
+    }
+
+    /// The same as a position of the primary's file.
+    #[must_use]
+    pub fn replicated_position(&self) -> Option<u64> {
+        self.written.reached.map(|(_, position)| position).max(self.committed_position())
     }
 
     /// The last round that a majority has answered. The primary itself answers every round up to `asked`.
     #[must_use]
     pub fn confirmed_round(&self, asked: u64) -> Option<u64> {
-        let may_read = self.committed_offset.is_some();
-        may_read.then(|| self.of_majority(asked, |progress| progress.round))
+        let rounds = self.others.values().map(|ack| ack.round).chain([asked]);
+        self.synced.reached.map(|_| reached_by(self.needed(), rounds))
     }
 
     /// The offset that a member has synced.
     #[must_use]
     pub fn synced_by(&self, node: NodeId) -> Option<u64> {
-        self.others.get(&node).map(|progress| progress.synced_offset)
+        self.others.get(&node).map(|ack| ack.synced)
     }
 }
 
@@ -203,41 +246,67 @@ mod tests {
         quorum
     }
 
+    fn synced(offset: u64, round: u64) -> MemberAck {
+        MemberAck { synced: offset, written: 0, round }
+    }
+
+    #[test]
+    fn what_a_majority_has_written_is_replicated_once_the_first_record_is_committed() {
+        let mut quorum = quorum(3);
+        quorum.note_own_file(1000, 1050);
+        quorum.note_ack(NodeId(2), MemberAck { synced: 0, written: 120, round: 0 });
+        assert_eq!(quorum.replicated_position(), None);
+        quorum.note_ack(NodeId(2), synced(100, 0));
+        assert_eq!((quorum.replicated_offset(), quorum.replicated_position()), (Some(110), Some(1050)));
+        assert_eq!(quorum.committed_position(), Some(1000));
+    }
+
+    #[test]
+    fn writes_are_replicated_however_many_wait_for_a_sync() {
+        let mut quorum = quorum(2);
+        quorum.note_own_file(1000, u64::MAX);
+        for offset in 121..2 * CHECKPOINTS_MAX as u64 {
+            quorum.note_sent(offset, 10 * offset);
+            quorum.note_ack(NodeId(2), MemberAck { synced: 100, written: offset - 1, round: 0 });
+            assert_eq!(quorum.replicated_offset(), Some(offset - 1));
+        }
+    }
+
     #[test]
     fn a_write_needs_the_disks_of_a_majority() {
         let mut quorum = quorum(3);
-        quorum.note_ack(NodeId(2), 120, 0);
+        quorum.note_ack(NodeId(2), synced(120, 0));
         assert_eq!(quorum.committed_position(), None);
-        quorum.note_own_sync(1060);
+        quorum.note_own_file(1060, 0);
         assert_eq!((quorum.committed_offset(), quorum.committed_position()), (Some(110), Some(1060)));
-        quorum.note_ack(NodeId(3), 120, 0);
+        quorum.note_ack(NodeId(3), synced(120, 0));
         assert_eq!((quorum.committed_offset(), quorum.committed_position()), (Some(120), Some(1100)));
     }
 
     #[test]
     fn nothing_counts_before_the_first_record_or_from_other_nodes() {
         let mut quorum = quorum(3);
-        quorum.note_own_sync(1100);
-        quorum.note_ack(NodeId(2), 99, 7);
-        quorum.note_ack(NodeId(9), 120, 7);
+        quorum.note_own_file(1100, 0);
+        quorum.note_ack(NodeId(2), synced(99, 7));
+        quorum.note_ack(NodeId(9), synced(120, 7));
         assert_eq!((quorum.committed_offset(), quorum.confirmed_round(8)), (None, None));
-        quorum.note_ack(NodeId(2), 100, 7);
+        quorum.note_ack(NodeId(2), synced(100, 7));
         assert_eq!((quorum.committed_offset(), quorum.confirmed_round(8)), (Some(100), Some(7)));
     }
 
     #[test]
     fn what_all_members_have_is_copied_before_the_primary_has_synced_it() {
         let mut quorum = quorum(3).unanimous_if(true);
-        quorum.note_ack(NodeId(2), 120, 0);
+        quorum.note_ack(NodeId(2), synced(120, 0));
         assert_eq!(quorum.copied_position(), 0);
-        quorum.note_ack(NodeId(3), 110, 0);
+        quorum.note_ack(NodeId(3), synced(110, 0));
         assert_eq!((quorum.copied_position(), quorum.committed_position()), (1050, None));
     }
 
     #[test]
     fn a_single_member_commits_by_its_own_disk() {
         let mut quorum = quorum(1);
-        quorum.note_own_sync(5000);
+        quorum.note_own_file(5000, 0);
         assert_eq!((quorum.committed_position(), quorum.confirmed_round(3)), (Some(5000), Some(3)));
     }
 }

@@ -2,9 +2,11 @@
 //!
 //! Where replies wait for a quorum, a failover loses nothing and a stalled node stops all writes, so the group acts within seconds.
 //! In an asynchronous cluster a failover loses writes and a stalled replica stops none, so the group waits as Redis does.
+//! With `replicated`, a silent node is given up as quickly as with a quorum. A slow sync or a long script gets the patience of an
+//! asynchronous cluster, because no reply waits for the one, and a failover would not shorten the other.
 
 use super::condition::stall_ms;
-use simurgh_protocol::config::Config;
+use simurgh_protocol::config::{Config, GroupDurability};
 
 /// A primary that hears too few nodes for this many timeouts steps down, so that its clients look elsewhere.
 const ALONE_TIMEOUTS: u64 = 3;
@@ -26,16 +28,21 @@ pub struct GroupShape {
     pub cluster_nodes: usize,
     /// Its primary is part of an asynchronous cluster.
     pub is_asynchronous: bool,
+    /// Its primary has `group-durability replicated`.
+    pub is_replicated: bool,
     /// Its primary has `min-replicas-to-write`.
     pub needs_replica: bool,
 }
 
 impl GroupShape {
-    /// A group goes on with one copy if it has two data nodes and a third node votes, or if it is part of an asynchronous cluster.
+    /// A group goes on with one copy if it has two data nodes and a third node votes, or if it is part of a cluster
+    /// that waits for no quorum.
     #[must_use]
     pub fn may_go_alone(self) -> bool {
         let is_pair = self.data_nodes == 2 && self.cluster_nodes > 2;
-        !self.needs_replica && (is_pair || self.is_asynchronous)
+        // With `min-replicas-to-write`, such a primary goes on for reads alone.
+        let is_replicated = self.is_replicated && (is_pair || self.cluster_nodes > self.data_nodes);
+        is_replicated || (!self.needs_replica && (is_pair || self.is_asynchronous))
     }
 
     /// Whether a commit shall need every member. That needs the freedom to drop a member, which `min-replicas-to-write` takes away.
@@ -50,6 +57,8 @@ impl GroupShape {
 pub struct FailoverRules {
     /// The node is part of an asynchronous cluster.
     pub is_asynchronous: bool,
+    /// The node has `group-durability replicated`.
+    pub is_replicated: bool,
     /// `group-timeout-ms`.
     pub timeout_ms: u64,
     /// For how long a silent primary keeps its role.
@@ -64,11 +73,19 @@ impl FailoverRules {
     pub fn of(config: &Config) -> Self {
         let cluster = config.cluster.as_ref();
         Self {
-            is_asynchronous: cluster.is_some_and(|cluster| cluster.is_sharded) && !config.waits_for_quorum,
+            is_asynchronous: cluster.is_some_and(|cluster| cluster.is_sharded)
+                && config.group_durability == GroupDurability::Async,
+            is_replicated: config.group_durability == GroupDurability::Replicated,
             timeout_ms: config.group_timeout_ms,
             failover_ms: cluster.map_or(config.group_timeout_ms, |cluster| cluster.failover_ms),
             validity_factor: cluster.map_or(0, |cluster| cluster.validity_factor),
         }
+    }
+
+    /// Whether the node bears with slow disks, long scripts and stops as Redis's users expect.
+    #[must_use]
+    pub fn is_patient(self) -> bool {
+        self.is_asynchronous || self.is_replicated
     }
 
     /// For how long a node keeps its duty while it hears too few others.
@@ -78,7 +95,7 @@ impl FailoverRules {
 
     /// For how long a node keeps its duty while it cannot write its state file.
     pub(super) fn save_ms(self, is_failing: bool) -> u64 {
-        if self.is_asynchronous && !is_failing { self.slow_save_ms() } else { self.alone_ms() }
+        if self.is_patient() && !is_failing { self.slow_save_ms() } else { self.alone_ms() }
     }
 
     /// A save that ends within this time is only slow.
@@ -89,18 +106,24 @@ impl FailoverRules {
     /// A sync of the log that takes longer is a hindrance.
     #[must_use]
     pub fn sync_ms(self) -> u64 {
-        if self.is_asynchronous { self.give_up_ms().max(SLOW_SYNC_MS) } else { stall_ms(self.timeout_ms) }
+        if self.is_patient() { self.give_up_ms().max(SLOW_SYNC_MS) } else { stall_ms(self.timeout_ms) }
     }
 
     /// After this time without progress, the group goes on without a node.
     pub(super) fn give_up_ms(self) -> u64 {
-        (stall_ms(self.timeout_ms) * 3 / 2).max(self.failover_ms)
+        self.stalled_ms_max().max(self.failover_ms)
+    }
+
+    /// The same without regard to the node timeout.
+    pub(super) fn stalled_ms_max(self) -> u64 {
+        stall_ms(self.timeout_ms) * 3 / 2
     }
 
     /// For how long a primary that is busy with a script keeps its role. If the script `may_be_repeated` after it has deposed
     /// another primary, a further failover would not help.
-    pub(super) fn script_ms(self, may_be_repeated: bool) -> u64 {
-        self.give_up_ms() + if self.is_asynchronous || may_be_repeated { LONG_SCRIPT_MS } else { 0 }
+    #[must_use]
+    pub fn script_ms(self, may_be_repeated: bool) -> u64 {
+        self.give_up_ms() + if self.is_patient() || may_be_repeated { LONG_SCRIPT_MS } else { 0 }
     }
 
     /// For how long a silent replica of an asynchronous cluster keeps its right to take over, while nobody waits for a commit.

@@ -162,10 +162,10 @@ impl SavedState {
         reign.is_some_and(|reign| reign.primary != self.identity.id && self.identity.synced.epoch < reign.epoch)
     }
 
-    /// [`ClusterMap::waits_for_quorum`] of the last map, also if the node has given up its id.
+    /// The last map and its version, also if the node has given up its id.
     #[must_use]
-    pub fn waits_for_quorum(&self) -> bool {
-        self.log.as_ref().is_some_and(|log| log.applied.map.waits_for_quorum)
+    pub fn last_map(&self) -> Option<(&ClusterMap, ProtocolVersion)> {
+        self.log.as_ref().map(|log| (&log.applied.map, log.applied.version))
     }
 
     /// The users that replace those of the configuration.

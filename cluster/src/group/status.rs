@@ -43,6 +43,7 @@ impl GroupView {
         facts.extend((node.lag_bytes > 0).then(|| format!("{} bytes behind", node.lag_bytes)));
         facts.extend(node.hindrance.map(|hindrance| hindrance.describe().to_owned()));
         facts.extend(node.has_lost_writes.then(|| "may lack writes".to_owned()));
+        facts.extend(node.is_unsure.then(|| "may lack writes that were not synced".to_owned()));
         let newer = node.newest_version.filter(|newest| *newest > self.version);
         facts.extend(newer.map(|newest| format!("ready for protocol {newest}")));
         facts.extend((!node.is_voter).then(|| "no vote".to_owned()));

@@ -12,6 +12,7 @@ mod mixed;
 mod progress;
 mod recorded;
 mod recovery;
+mod replicated;
 mod samples;
 
 use super::consensus::{RaftKind, RaftMessage};
@@ -20,6 +21,7 @@ use super::wire::Agreement;
 use super::*;
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
+use simurgh_protocol::config::GroupDurability;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const TICK_MS: u64 = 100;
@@ -37,6 +39,8 @@ struct TestNode {
     is_arbiter: bool,
     /// Its log does not settle, so it promises nothing.
     is_stalled: bool,
+    /// Its machine has restarted since it last ran.
+    has_rebooted: bool,
     versions: VersionRange,
     nodes_file: Option<String>,
     /// `group-peers`, if that is not all nodes or none.
@@ -53,9 +57,9 @@ struct TestGroup {
     now_ms: u64,
     /// The nodes are in cluster mode, and have no `group-peers`.
     is_cluster: bool,
-    /// `cluster-replica-no-failover`, `group-durability quorum` and `cluster-node-timeout` of all nodes.
+    /// `cluster-replica-no-failover`, `group-durability` and `cluster-node-timeout` of all nodes.
     refuses_failover: bool,
-    waits_for_quorum: bool,
+    durability: GroupDurability,
     node_timeout_ms: u64,
     /// The pairs of nodes between which no frame passes.
     cuts: Vec<[usize; 2]>,
@@ -104,7 +108,8 @@ impl TestGroup {
             sentinel_port: 0,
             is_arbiter: node.is_arbiter,
             rules: FailoverRules {
-                is_asynchronous: self.is_cluster && !self.waits_for_quorum,
+                is_asynchronous: self.is_cluster && self.durability == GroupDurability::Async,
+                is_replicated: self.durability == GroupDurability::Replicated,
                 timeout_ms: 1000,
                 failover_ms: self.node_timeout_ms.max(1000),
                 validity_factor: 10,
@@ -117,10 +122,12 @@ impl TestGroup {
             nodes_file: node.nodes_file.as_ref().and_then(|text| NodesFile::parse(text.as_bytes()).unwrap()),
             announced: Announced { follows_last_slot: true, ..Announced::default() },
             versions: node.versions,
+            may_lack_unsynced: node.has_rebooted,
             ..GroupSettings::default()
         };
         let saved = node.file.as_ref().map(|file| SavedState::decode_up_to(file, node.versions.newest).unwrap());
         node.data = DataStatus { link: None, committed: None, priority: 100, ..node.data };
+        node.data.safety.durability = node.data.safety.durability.max(self.durability);
         node.assignment = None;
         node.controller =
             Some(GroupController::new(settings, saved, node.data, self.now_ms * 1024 + index as u64, self.now_ms));

@@ -13,6 +13,12 @@ impl ProtocolVersion {
     pub(super) const V6: Self = Self(6);
     pub(super) const V7: Self = Self(7);
 
+    /// Whether all nodes that speak it keep the rules of `group-durability replicated`.
+    #[must_use]
+    pub fn has_replicated(self) -> bool {
+        self >= Self::V7
+    }
+
     /// Whether this release no longer speaks it. Only a stored state or a node of the previous release puts it in force.
     pub(super) fn is_retired(self) -> bool {
         self < VersionRange::OFFERED.oldest

@@ -118,6 +118,8 @@ pub struct NodeView {
     pub hindrance: Option<Hindrance>,
     /// Its copy may lack writes that it has acknowledged, so it does not count in an election.
     pub has_lost_writes: bool,
+    /// Its copy may lack writes that it has acknowledged without a sync, so an election waits for the other members.
+    pub is_unsure: bool,
     /// `None` until it has told them.
     pub safety: Option<SafetySettings>,
     /// The run that this node has accepted for it.
@@ -177,6 +179,8 @@ pub struct GroupView {
     pub may_have_last_copy: bool,
     /// Its copy may lack writes that it has acknowledged.
     pub has_lost_writes: bool,
+    /// The same for writes that it had not synced.
+    pub is_unsure: bool,
     /// The node is meant for a cluster of several groups.
     pub is_sharded: bool,
     /// The primary answers, and has committed its epoch or needs no commit.
@@ -239,6 +243,7 @@ impl GroupView {
             state: GroupState::Joining,
             may_have_last_copy: true,
             has_lost_writes: false,
+            is_unsure: false,
             is_sharded: false,
             takes_writes: false,
             last_place: None,

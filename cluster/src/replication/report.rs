@@ -16,6 +16,8 @@ pub struct ReplicaReport {
     pub synced: Option<u64>,
     /// The last round that a member of a group has received.
     pub round: Option<u64>,
+    /// The offset that a member has written, if its primary asks for that.
+    pub written: Option<u64>,
 }
 
 impl ReplicaReport {
@@ -25,7 +27,12 @@ impl ReplicaReport {
         let is = |at: usize, name: &str| words.get(at).is_some_and(|word| word.eq_ignore_ascii_case(name.as_bytes()));
         let offset = |at, name| words.get(at + 1).filter(|_| is(at, name)).and_then(|word: &Vec<u8>| parse_count(word));
         if words.is_empty() || ["REPLCONF", "PSYNC", "SYNC"].iter().any(|name| is(0, name)) {
-            Ok(Some(Self { applied: offset(1, "ACK"), synced: offset(3, "FACK"), round: offset(5, "ROUND") }))
+            Ok(Some(Self {
+                applied: offset(1, "ACK"),
+                synced: offset(3, "FACK"),
+                round: offset(5, "ROUND"),
+                written: offset(7, "WRITTEN"),
+            }))
         } else if let Lookup::Found(command) = lookup(&words[0], words.get(1).map(Vec::as_slice)) {
             Err(PeerError::Command(command.spec().name.to_owned()))
         } else {
@@ -37,11 +44,12 @@ impl ReplicaReport {
     #[must_use]
     pub fn encode(self) -> Vec<u8> {
         let Some(applied) = self.applied else { return b"\n".to_vec() };
-        let mut words = vec!["REPLCONF".to_owned(), "ACK".to_owned(), applied.to_string()];
-        words.extend(self.synced.iter().flat_map(|synced| ["FACK".to_owned(), synced.to_string()]));
-        words.extend(self.synced.and(self.round).iter().flat_map(|round| ["ROUND".to_owned(), round.to_string()]));
+        let fields = [("ACK", Some(applied)), ("FACK", self.synced), ("ROUND", self.round), ("WRITTEN", self.written)];
+        let fields: Vec<_> = fields.into_iter().map_while(|(name, value)| Some((name, value?.to_string()))).collect();
+        let words: Vec<&str> =
+            ["REPLCONF"].into_iter().chain(fields.iter().flat_map(|(name, value)| [*name, value])).collect();
         let mut bytes = Vec::new();
-        encode_command(&mut bytes, words.iter().map(String::as_bytes));
+        encode_command(&mut bytes, words.into_iter().map(str::as_bytes));
         bytes
     }
 }
@@ -72,7 +80,8 @@ mod tests {
         let sent = [(Some(7), None), (None, None), (Some(90), Some(8))].map(|(applied, synced)| ReplicaReport {
             applied,
             synced,
-            round: None,
+            round: synced,
+            written: synced,
         });
         let (mut input, mut read) = (Vec::new(), Vec::new());
         for byte in sent.iter().flat_map(|report| report.encode()) {

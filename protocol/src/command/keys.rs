@@ -73,6 +73,16 @@ pub fn each_key(spec: &CommandSpec, args: &Args<'_>, with: impl FnMut(KeyPositio
     follow_specs(spec, args, with).or_else(|error| if spec.has_key_range() { Ok(()) } else { Err(error) })
 }
 
+/// Whether the command may use keys that its key specs do not find. They go by the first of a repeated keyword, and a handler by the last.
+#[must_use]
+pub fn has_unsure_keys(spec: &CommandSpec, args: &Args<'_>) -> bool {
+    spec.keys.iter().any(|key_spec| match key_spec.begin {
+        BeginSearch::Index(_) => false,
+        BeginSearch::Keyword { keyword, .. } => (1..args.len()).filter(|at| args.is(*at, keyword)).nth(1).is_some(),
+        BeginSearch::Unknown => true,
+    })
+}
+
 fn follow_specs(spec: &CommandSpec, args: &Args<'_>, mut with: impl FnMut(KeyPosition)) -> Result<(), InvalidKeys> {
     if spec.command == Some(Command::Server(ServerCommand::Migrate)) {
         migrate_keys(args)?.for_each(|index| with(KeyPosition { index, flags: spec.keys[0].flags }));

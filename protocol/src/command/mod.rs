@@ -28,7 +28,7 @@ pub use catalog::Catalog;
 pub use effort::Effort;
 pub use error::{TableError, check_arity};
 pub use flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
-pub use keys::{InvalidKeys, KeyPosition, each_key, keys, migrate_keys, migrate_options};
+pub use keys::{InvalidKeys, KeyPosition, each_key, has_unsure_keys, keys, migrate_keys, migrate_options};
 pub use origin::Origin;
 pub use other_databases::OtherDatabases;
 pub use plugin::{DeclarationError, PluginCommand, PluginDeclaration, is_plugin_name, plugin_type_name};

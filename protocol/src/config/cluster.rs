@@ -23,7 +23,8 @@ pub struct ClusterConfig {
 impl ConfigValues {
     pub(super) fn cluster(&self) -> Option<ClusterConfig> {
         let is_set = |key| *self.origin(key) != ConfigSource::Default;
-        let waits_as_redis = self.is_sharded() && !self.waits_for_quorum() && !is_set(ConfigKey::GroupTimeoutMs);
+        let waits_as_redis =
+            self.is_sharded() && !self.group_durability().waits_for_members() && !is_set(ConfigKey::GroupTimeoutMs);
         let has_node_timeout = is_set(ConfigKey::ClusterNodeTimeout) || waits_as_redis;
         let node_timeout_ms: u64 = if has_node_timeout { self.number(ConfigKey::ClusterNodeTimeout) } else { 0 };
         self.on(ConfigKey::ClusterEnabled).then(|| ClusterConfig {
@@ -36,7 +37,7 @@ impl ConfigValues {
         })
     }
 
-    fn is_sharded(&self) -> bool {
+    pub(super) fn is_sharded(&self) -> bool {
         self.on(ConfigKey::ClusterEnabled)
             && (self.words(ConfigKey::GroupPeers).is_empty() || self.number::<u32>(ConfigKey::ClusterGroups) > 1)
     }
@@ -54,14 +55,6 @@ impl ConfigValues {
         if self.on(ConfigKey::ClusterEnabled) && speaks_only_tls && is_unset {
             let origin = self.origin(ConfigKey::TlsCluster).clone();
             self.put(ConfigKey::TlsReplication, Given::Whole(b"yes"), origin).expect("a switch takes yes");
-        }
-    }
-
-    /// Whether replies in a group wait for a quorum.
-    pub(super) fn waits_for_quorum(&self) -> bool {
-        match self.choice(ConfigKey::GroupDurability) {
-            "auto" => !self.is_sharded() || self.is_quorum_agreed,
-            chosen => chosen == "quorum",
         }
     }
 }

@@ -18,6 +18,7 @@ mod container;
 mod cpu_list;
 #[cfg(test)]
 mod document;
+mod durability;
 mod events;
 mod filters;
 mod memory;
@@ -48,6 +49,7 @@ pub use choices::{
 pub use cluster::ClusterConfig;
 pub use compaction::CompactionRule;
 pub use container::ContainerMemory;
+pub use durability::{DurabilityFacts, GroupDurability};
 pub use filters::FilterDefaults;
 pub use memory::memory_of;
 pub use modules::{SEARCH_ARGUMENTS, is_module_key, is_same_module_value, module_settings};

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::container::ContainerMemory;
+use super::durability::DurabilityFacts;
 use super::names::ConfigNames;
 use super::password::FormerPassword;
 use super::row::{ConfigKind, ConfigSupport, Mutability};
@@ -32,8 +33,8 @@ pub struct ConfigValues {
     pub(super) former_passwords: Arc<Vec<FormerPassword>>,
     /// The line that has declared `default` withdraws `requirepass` by name.
     pub(super) is_password_withdrawn: bool,
-    /// The map of the node's group says `quorum`, which is then what `group-durability auto` means.
-    pub is_quorum_agreed: bool,
+    /// What the node has learned about the meaning of `group-durability`.
+    pub durability_facts: DurabilityFacts,
     /// The container's limit of memory, if there is one. It bounds `maxmemory`.
     pub container: Option<ContainerMemory>,
     /// The largest `maxclients` that the limit of open files allows.
@@ -186,7 +187,7 @@ impl Default for ConfigValues {
             declared_users: Arc::default(),
             former_passwords: Arc::default(),
             is_password_withdrawn: false,
-            is_quorum_agreed: false,
+            durability_facts: DurabilityFacts::default(),
             container: None,
             clients_max: u32::MAX,
         };

@@ -9,6 +9,7 @@ use super::choices::{
     AppendFsync, ConsoleAccess, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised,
 };
 use super::cluster::ClusterConfig;
+use super::durability::GroupDurability;
 use super::names::ConfigNames;
 use super::packing::Packing;
 use super::protection::Protection;
@@ -169,8 +170,8 @@ pub struct Config {
     pub plugin_fuel: u64,
     /// Data is imported: nothing expires by itself.
     pub import_mode: bool,
-    /// `group-durability` is `quorum`.
-    pub waits_for_quorum: bool,
+    /// What `group-durability` means here.
+    pub group_durability: GroupDurability,
     /// `group-timeout-ms`.
     pub group_timeout_ms: u64,
     /// `None` without `cluster-enabled`.
@@ -292,7 +293,7 @@ impl ConfigValues {
             cluster,
             replication,
             import_mode: self.on(ConfigKey::ImportMode),
-            waits_for_quorum: self.waits_for_quorum(),
+            group_durability: self.group_durability(),
             group_timeout_ms: self.number(ConfigKey::GroupTimeoutMs),
             slowlog_microseconds_least: u64::try_from(self.integer(ConfigKey::SlowlogLogSlowerThan)).ok(),
             slowlog_words_max: self.number(ConfigKey::SlowlogEntryMaxArgc),

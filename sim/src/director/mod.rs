@@ -90,7 +90,8 @@ pub fn note_features(world: &SimWorld) {
     };
     topology.note();
     Feature::Async.note_if(options.has_async_group());
-    Feature::Quorum.note_if(options.has_groups() && !options.has_async_group());
+    Feature::Quorum.note_if(options.has_groups() && !options.has_async_group() && !options.has_replicated_group());
+    Feature::Replicated.note_if(options.has_replicated_group());
     Feature::Commands.note_if(options.has_workload("commands") || options.course == Course::Swarm);
     Feature::Administration.note_if(options.swarm.has_administrator);
     Feature::Directives.note_if(!options.swarm.directives.is_empty());

@@ -87,6 +87,12 @@ impl FileSectors {
         self.length_dirty = false;
     }
 
+    /// The same, also for the sectors that a failed sync has left out.
+    pub fn write_back(&mut self) {
+        self.sync();
+        self.platter.clone_from(&self.cache);
+    }
+
     /// A failed sync: some sectors reach the platter, and the others never will, because their pages are now marked clean.
     pub fn fail_sync(&mut self, random: &mut SeededRandom) {
         for sector in std::mem::take(&mut self.dirty) {

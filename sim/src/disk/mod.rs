@@ -137,6 +137,13 @@ impl Platter {
         state.locks.clear();
     }
 
+    /// Puts all that the cache has on the disk.
+    pub fn write_back(&self) {
+        let DiskState { names, files, .. } = &mut *self.state();
+        files.values_mut().for_each(FileSectors::write_back);
+        names.write_back();
+    }
+
     /// Cuts the power. Unsynced writes are lost, torn or reordered.
     pub fn lose_power(&self) {
         if self.state().syncing > 0 {

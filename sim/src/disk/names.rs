@@ -128,6 +128,12 @@ impl Namespace {
         }
     }
 
+    /// All changes reach the platter.
+    pub fn write_back(&mut self) {
+        self.pending.clear();
+        self.platter.clone_from(&self.now);
+    }
+
     /// Applies a power loss. Returns whether a change was lost.
     pub fn lose_power(&mut self, random: &mut SeededRandom) -> bool {
         let pending = std::mem::take(&mut self.pending);

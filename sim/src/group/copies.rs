@@ -1,4 +1,4 @@
-//! Whether a node's disk would keep a place of the stream if its power went now.
+//! Whether a node's files have a place of the stream, and whether they would keep it if the power went now.
 
 use simurgh_cluster::group::{EpochStart, LogPlace};
 use simurgh_storage::aof::manifest::Manifest;
@@ -22,13 +22,16 @@ fn place_of_base(bytes: &[u8]) -> Option<LogPlace> {
     Some(EpochStart::parse(fields.stream?.as_str())?.at(fields.offset?))
 }
 
-/// Errs only on the side of yes, because it believes the marks of a torn tail.
 pub fn would_keep(platter: &Platter, wanted: LogPlace, seed: u64) -> bool {
-    let platter = platter.after_power_loss(seed);
+    has_place(&platter.after_power_loss(seed), wanted)
+}
+
+/// Errs only on the side of yes, because it believes the marks of a torn tail.
+pub fn has_place(platter: &Platter, wanted: LogPlace) -> bool {
     let read = |name: &str| platter.get(&format!("{FOLDER}/{name}")).unwrap_or_default();
     let covers = |place: LogPlace| place.group == wanted.group && place.end >= wanted.end;
     let Ok(manifest) = Manifest::parse(&read("appendonly.aof.manifest")) else { return false };
-    let checkpoint = crate::engine::disk::root_in(&platter, FOLDER).map(|root| root.header);
+    let checkpoint = crate::engine::disk::root_in(platter, FOLDER).map(|root| root.header);
     let base = checkpoint.or_else(|| manifest.base().map(|base| read(&base.name)));
     base.and_then(|base| place_of_base(&base)).is_some_and(covers)
         || manifest.increments().iter().any(|file| {

@@ -10,7 +10,7 @@ use simurgh_cluster::group::{
 use simurgh_kernel::time;
 use simurgh_system::facts::{GroupFact, HistoryOffered};
 
-use super::copies::would_keep;
+use super::copies::{has_place, would_keep};
 use super::nodes::SimGroup;
 use super::twin;
 use crate::random::SeededRandom;
@@ -28,6 +28,8 @@ struct EpochFacts {
     /// How many of them a commit needs.
     needed: usize,
     committed: Option<u64>,
+    /// What a majority has written.
+    replicated: Option<u64>,
 }
 
 pub struct Invariants {
@@ -95,6 +97,7 @@ impl Invariants {
                 let needed = if *is_unanimous { members.len() } else { majority_of(members.len()) };
                 self.judge_promises(*start, *after)
                     .and_then(|()| self.judge_epoch(*node, (members, needed), *start, *after))
+                    .and_then(|()| self.judge_leases(*start))
             }
             GroupFact::Acknowledged { node, epoch } => {
                 let has_promised = self.promises.range(epoch + 1..).any(|(_, nodes)| nodes.contains(node));
@@ -103,11 +106,12 @@ impl Invariants {
                 })
             }
             GroupFact::Committed(place) => self.judge_commit(*place),
+            GroupFact::Replicated(place) => self.judge_replication(*place),
             GroupFact::Rewound { from, fork, to } => self.judge_cut(from.zip(*to), *fork),
             GroupFact::ReadsConfirmed { epoch } => require(self.committed_in(*epoch).is_some(), || {
                 format!("I12: epoch {epoch} answers a read before it commits")
             }),
-            GroupFact::Shown(end) => require(self.committed_in(end.epoch) >= Some(end.offset), || {
+            GroupFact::Shown(end) => require(self.replicated_in(end.epoch) >= Some(end.offset), || {
                 format!("I11: a member shows {end:?}, which is not committed")
             }),
         };
@@ -122,6 +126,59 @@ impl Invariants {
         self.epochs.get(&epoch)?.committed
     }
 
+    fn replicated_in(&self, epoch: u64) -> Option<u64> {
+        self.epochs.get(&epoch).and_then(|facts| facts.replicated.max(facts.committed))
+    }
+
+    /// What no later epoch may lack. Where all machines may lose their caches, that is only what is committed.
+    fn kept_in(&self, epoch: u64) -> Option<u64> {
+        if self.group.world.options.asks_for_quorum() { self.committed_in(epoch) } else { self.replicated_in(epoch) }
+    }
+
+    /// No other node of the group may still read by a lease when an epoch begins.
+    fn judge_leases(&self, start: EpochStart) -> Verdict {
+        let state = self.group.state();
+        let others = self.group.world.nodes.iter().filter(|node| !node.machine.is_current());
+        let mut fellows =
+            others.filter(|node| state.nodes[node.index].view.as_ref().is_some_and(|view| view.id == start.group));
+        let holder = fellows.find(|node| {
+            let end_ns = node.server().map_or(0, |server| server.store().log().lease_end_ns());
+            end_ns != u64::MAX && node.machine.lease_ns() < end_ns
+        });
+        holder.map_or(Ok(()), |node| {
+            Err(format!("I19: epoch {} begins while node {} holds a lease", start.epoch, node.index))
+        })
+    }
+
+    fn judge_replication(&mut self, place: LogPlace) -> Verdict {
+        let LogEnd { epoch, offset } = place.end;
+        let facts = self.epochs.get_mut(&epoch).filter(|facts| facts.committed.is_some());
+        let facts = facts.ok_or("I7: an epoch counts written copies before its first commit")?;
+        facts.replicated = facts.replicated.max(Some(offset));
+        let needed = facts.needed;
+        if self.group.world.options.asks_for_quorum() {
+            return Ok(());
+        }
+        let mut later = self.epochs.range(epoch + 1..).filter(|(_, facts)| facts.group == place.group);
+        later.try_for_each(|(later, _)| self.judge_history(*later, place.end))?;
+        if !self.random.chance(DISKS_READ_ONE_IN) || self.has_ended(place.group) {
+            return Ok(());
+        }
+        let state = self.group.state();
+        let is_excused = |node: usize| state.nodes[node].may_change_id || state.exposed == Some(node);
+        let nodes = self.group.world.nodes.iter();
+        let copies =
+            nodes.filter(|node| is_excused(node.index) || has_place(&node.platter, place)).take(needed).count();
+        require(copies == needed, || {
+            format!("I8: {:?} is replicated with {copies} of {needed} copies in files", place.end)
+        })
+    }
+
+    /// A paused primary can count old acknowledgements after its group has joined another and replaced its files.
+    fn has_ended(&self, group: GroupId) -> bool {
+        self.maps.last_key_value().is_some_and(|(_, map)| !map.groups.contains_key(&group))
+    }
+
     fn judge_cut(&self, ends: Option<(LogPlace, LogPlace)>, fork: u64) -> Verdict {
         let (from, to) = ends.map(|(from, to)| (from.end, to.end)).ok_or("I17: a log without an epoch is cut")?;
         require(to > from, || format!("I17: a cut takes a log from {from:?} back to {to:?}"))?;
@@ -129,9 +186,7 @@ impl Invariants {
         let shared =
             shared.ok_or_else(|| format!("I17: a log is cut at {fork}, where epoch {} does not begin", to.epoch))?;
         for end in std::iter::successors(Some(from), |end| Some(self.epochs.get(&end.epoch)?.after)) {
-            require(self.committed_in(end.epoch) <= Some(fork), || {
-                format!("I17: a cut drops a commit before {end:?}")
-            })?;
+            require(self.kept_in(end.epoch) <= Some(fork), || format!("I17: a cut drops a commit before {end:?}"))?;
             if end.epoch == shared.epoch && end.offset >= fork {
                 return Ok(());
             }
@@ -242,10 +297,21 @@ impl Invariants {
         let epoch = start.epoch;
         let after_epoch = after.filter(|place| place.group == start.group).map_or(0, |place| place.end.epoch);
         let after = LogEnd { epoch: after_epoch, offset: start.offset };
-        let earlier = self
-            .epochs
-            .insert(epoch, EpochFacts { group: start.group, after, members: members.clone(), needed, committed: None });
+        let earlier = self.epochs.insert(
+            epoch,
+            EpochFacts {
+                group: start.group,
+                after,
+                members: members.clone(),
+                needed,
+                committed: None,
+                replicated: None,
+            },
+        );
         require(earlier.is_none(), || format!("I5: epoch {epoch} is begun twice"))?;
+        if let Some(own) = self.group.world.nodes.iter().find(|it| it.machine.is_current() && members.len() == 1) {
+            self.group.state().nodes[own.index].has_only_copy = true;
+        }
         if let Some((index, _)) = self.ids.iter().find(|(_, id)| **id == node)
             && self.epochs.last_key_value().is_some_and(|(newest, _)| *newest == epoch)
         {
@@ -260,8 +326,9 @@ impl Invariants {
             );
         }
         self.group.epoch_begun.notify_waiters();
-        for (earlier, facts) in self.epochs.range(..epoch).filter(|(_, facts)| facts.group == start.group) {
-            facts.committed.map_or(Ok(()), |offset| self.judge_history(epoch, LogEnd { epoch: *earlier, offset }))?;
+        for (earlier, _) in self.epochs.range(..epoch).filter(|(_, facts)| facts.group == start.group) {
+            self.kept_in(*earlier)
+                .map_or(Ok(()), |offset| self.judge_history(epoch, LogEnd { epoch: *earlier, offset }))?;
         }
         Ok(())
     }
@@ -285,8 +352,7 @@ impl Invariants {
         if before.is_some() && !self.random.chance(DISKS_READ_ONE_IN) {
             return Ok(());
         }
-        // A paused primary can count old acknowledgements after its group has joined another and replaced its files.
-        if self.maps.last_key_value().is_some_and(|(_, map)| !map.groups.contains_key(&place.group)) {
+        if self.has_ended(place.group) {
             return Ok(());
         }
         let (seed, state) = (self.random.bits(), self.group.state());

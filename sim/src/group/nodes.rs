@@ -34,6 +34,8 @@ pub struct NodeState {
     pub may_change_id: bool,
     /// Its files have rotted, so it may refuse to start. Its folder is then emptied.
     pub is_damaged: bool,
+    /// It has led alone, so it may have the only copy of a write that is not synced.
+    pub has_only_copy: bool,
     /// What it saw at its last step of this life.
     pub view: Option<Arc<GroupView>>,
 }
@@ -48,6 +50,8 @@ pub struct SharedState {
     pub full_syncs: usize,
     /// An operator has begun a procedure after which terms and epochs count from the start, or commits may be given up.
     pub is_rebuilt: bool,
+    /// The one node that may have lost its cache since the group was last whole.
+    pub exposed: Option<usize>,
     /// An operator has taken a slot from its owner.
     pub may_lack_owner: bool,
 }
@@ -72,7 +76,7 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
     let peers: Vec<String> = world.nodes.iter().map(|node| resolver::listed_address(world, node)).collect();
     for (key, value) in [
         (ConfigKey::GroupPeers, peers.join(" ").as_str()),
-        (ConfigKey::GroupDurability, if world.options.has_async_group() { "async" } else { "quorum" }),
+        (ConfigKey::GroupDurability, world.options.group_durability().name()),
         // An asynchronous cluster would wait for 15 seconds unless this is set.
         (ConfigKey::GroupTimeoutMs, "1000"),
         (ConfigKey::GroupSecret, secret::FIRST),
@@ -124,6 +128,9 @@ impl SimGroup {
         let needs_all = world.options.groups > 1 || world.options.lasting.is_some_and(LastingFault::needs_three_copies);
         let data_nodes = count - usize::from(random.chance(4) && !needs_all);
         let settings = (0..count).map(|node| draw_settings(world, node, node >= data_nodes, &mut random)).collect();
+        // Two such clocks differ by nearly the fifth that a lease bears.
+        let mut random = SeededRandom::of(world.options.seed, "clocks for leases");
+        world.nodes.iter().for_each(|node| node.machine.set_lease_gain(*random.pick(&[-90, 0, 90])));
         Self::new(world, data_nodes, settings)
     }
 
@@ -198,7 +205,30 @@ impl SimGroup {
         };
         if was_alive {
             self.world.nodes[node].machine.resume();
+            if crash == Crash::Power && !self.may_lose_cache(node) {
+                self.world.nodes[node].platter.write_back();
+            }
             self.world.crash(&self.world.nodes[node], crash);
+        }
+    }
+
+    /// Whether each acknowledged write would keep a copy. Otherwise a power cut finds the cache just written back.
+    fn may_lose_cache(&self, node: usize) -> bool {
+        let (options, mut state) = (&self.world.options, self.state());
+        if !options.has_replicated_group() || options.asks_for_quorum() {
+            return true;
+        }
+        let is_sound =
+            !state.is_rebuilt && !state.nodes[node].has_only_copy && state.nodes.iter().all(|it| !it.may_change_id);
+        is_sound && *state.exposed.get_or_insert(node) == node
+    }
+
+    /// Each copy has every write again.
+    fn note_whole(&self) {
+        let mut state = self.state();
+        state.exposed = None;
+        for node in &mut state.nodes {
+            node.has_only_copy = node.view.as_ref().is_none_or(|view| view.members < 2);
         }
     }
 
@@ -276,6 +306,7 @@ impl SimGroup {
         for round in 0..1200 {
             if self.is_whole() || !self.world.findings().is_empty() {
                 self.world.spare_engines(false);
+                self.note_whole();
                 return self.world.findings().is_empty();
             }
             // A full sync takes many batches. It may never end while an engine fails every fifth.

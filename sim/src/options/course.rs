@@ -1,9 +1,11 @@
 //! The courses of timelines, and the options that each of them needs.
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
+use simurgh_protocol::config::GroupDurability;
 
 use super::{Crash, LastingFault, Scenario, TimelineOptions};
 use crate::disk::DiskFaults;
+use crate::features::Feature;
 use crate::random::SeededRandom;
 use crate::story::scene::{Scene, Topology};
 use crate::swarm::plan::SwarmPlan;
@@ -100,10 +102,34 @@ impl TimelineOptions {
             || self.scene.is_some_and(|scene| scene.topology >= Topology::Group)
     }
 
-    /// Whether the nodes have `group-durability async`. The clients that are judged then ask for a quorum themselves.
+    /// Whether the nodes have `group-durability async`.
     pub fn has_async_group(&self) -> bool {
         let one_in = if self.scenario.is_sound() || matches!(self.scenario, Scenario::Excessive(_)) { 2 } else { 6 };
-        self.has_groups() && SeededRandom::of(self.seed, "asynchronous group").chance(one_in)
+        self.has_groups()
+            && !self.has_replicated_group()
+            && SeededRandom::of(self.seed, "asynchronous group").chance(one_in)
+    }
+
+    /// Whether the nodes have `group-durability replicated`. Stories judge by disks, so they leave it out.
+    pub fn has_replicated_group(&self) -> bool {
+        let is_drawn = self.scenario.is_sound() && SeededRandom::of(self.seed, "replicated group").chance(2);
+        let is_asked = self.added.contains(&Feature::Replicated);
+        self.has_groups() && self.scene.is_none() && (is_asked || is_drawn)
+    }
+
+    /// What the nodes of a group have.
+    pub fn group_durability(&self) -> GroupDurability {
+        match (self.has_replicated_group(), self.has_async_group()) {
+            (true, _) => GroupDurability::Replicated,
+            (false, true) => GroupDurability::Async,
+            (false, false) => GroupDurability::Quorum,
+        }
+    }
+
+    /// Whether the clients that are judged ask for a quorum themselves. With `replicated`, all machines may then lose their caches at once.
+    pub fn asks_for_quorum(&self) -> bool {
+        let is_drawn = self.scenario.is_sound() && SeededRandom::of(self.seed, "clients with a quorum").chance(3);
+        self.has_async_group() || (self.has_replicated_group() && is_drawn)
     }
 
     /// Whether the nodes of the group have `cluster-enabled yes`.

@@ -182,6 +182,8 @@ impl Teller {
         let server = self.world.nodes[node].server()?;
         let log = server.store().log();
         let promise = match level {
+            Level::Acknowledged if self.world.options.asks_for_quorum() => Promise::Quorum,
+            Level::Acknowledged if self.world.options.has_replicated_group() => Promise::Replicated,
             Level::Acknowledged if self.world.options.has_groups() => Promise::Quorum,
             // Such a node promises more only while it switches files.
             Level::Acknowledged

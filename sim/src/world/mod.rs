@@ -143,9 +143,9 @@ impl SimWorld {
         self.with_quorum(self.hasty_client_in(database))
     }
 
-    /// Lets a client of an asynchronous group ask for a quorum.
+    /// Lets a client ask for a quorum, if this timeline's clients do.
     pub fn with_quorum(&self, client: SimClient) -> SimClient {
-        if self.options.has_async_group() { client.greeting("CLIENT DURABILITY quorum") } else { client }
+        if self.options.asks_for_quorum() { client.greeting("CLIENT DURABILITY quorum") } else { client }
     }
 
     /// A client of the primary that takes the node's default durability.

@@ -28,6 +28,8 @@ browserTest(
     await nodes[primary].call("CONFIG SET group-durability async");
     await page.goto(`${nodes[primary].url}#durability`);
     await tab.sees("A failover loses what has not reached the successor");
+    await nodes[primary].call("CONFIG SET group-durability replicated");
+    await tab.sees("2 of 3 members have their writes in their files");
     await nodes[primary].call("CONFIG SET group-durability quorum");
 
     await page.goto(`${nodes[watched].url}#durability`);

@@ -18,7 +18,7 @@ fn cluster_with(node_timeout_ms: u64, of_primary: &str) -> [GroupNode; 5] {
 }
 
 fn cluster_with_timeouts(timeouts: &str, of_primary: &str) -> [GroupNode; 5] {
-    let options = format!("--cluster-enabled yes {timeouts} --repl-diskless-sync-delay 0");
+    let options = format!("--cluster-enabled yes --group-durability async {timeouts} --repl-diskless-sync-delay 0");
     let start = |name| match name {
         "a" => GroupNode::start_on_failing_disk(name, &format!("{options} {of_primary}")),
         _ => GroupNode::start(name, &options),

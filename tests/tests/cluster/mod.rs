@@ -9,6 +9,7 @@ mod keys;
 mod mishaps;
 mod rebalance;
 mod redirects;
+mod replicated;
 mod search;
 mod series;
 mod serving;

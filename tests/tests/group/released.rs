@@ -294,3 +294,19 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
     cluster.move_to(OURS, &[0, 1, 2, 3, 4, 5]);
     cluster.finish();
 }
+
+#[test]
+#[ignore = "needs the binary of an earlier release"]
+fn a_cluster_that_has_chosen_no_durability_is_replicated_once_its_upgrade_is_finished() {
+    let options = "--cluster-enabled yes --cluster-groups 2 --group-durability auto";
+    let mut cluster = Deployment::of_previous_release(2, options);
+    cluster.move_to(OURS, &[0, 1, 2, 3, 4, 5]);
+    cluster.nodes.iter().for_each(|node| assert_eq!(node.field("group_durability"), "async"));
+    cluster.finish_upgrade();
+    cluster.nodes.iter().for_each(|node| node.wait_for("group_durability", "replicated"));
+    cluster.make_primary(0);
+    cluster.nodes[0].server.kill();
+    cluster.writers.iter().for_each(ListWriter::wait_for_progress);
+    cluster.launch(0, OURS);
+    cluster.finish();
+}

@@ -14,7 +14,7 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     };
     let name_of = |node: Option<&NodeView>| node.map(|node| node.entry.name.clone()).unwrap_or_default();
     let leader = view.leader.and_then(|leader| view.map.as_ref()?.nodes.get(&leader));
-    let waits_for_quorum = source.node.configuration().current().config.waits_for_quorum;
+    let durability = source.node.configuration().current().config.group_durability;
     lines.field("group_enabled", 1);
     lines.field("group_name", &view.service);
     lines.field("group_state", view.state.name());
@@ -23,7 +23,7 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("group_epoch", view.epoch);
     lines.field("group_primary", name_of(view.primary()));
     lines.field("group_leader", leader.map_or("", |entry| &entry.name));
-    lines.field("group_durability", if waits_for_quorum { "quorum" } else { "async" });
+    lines.field("group_durability", durability.name());
     lines.field("group_weakened_writes", source.node.stats().group_weakened_writes.get());
     lines.field("group_log_cuts", source.node.stats().group_log_cuts.get());
     lines.field("group_nodes", view.nodes.len());

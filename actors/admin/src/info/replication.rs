@@ -15,7 +15,7 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("role", if peers.upstream.is_some() { "slave" } else { "master" });
     if let Some(upstream) = &peers.upstream {
         // Operators of a Redis Cluster wait for this line before they stop the primary.
-        let cannot_take_over = FailoverRules::of(&live.config).is_asynchronous
+        let cannot_take_over = FailoverRules::of(&live.config).is_patient()
             && source.node.group().view().is_some_and(|view| view.awaits_membership());
         link_to_primary(upstream, upstream.stage == UpstreamStage::Connected && !cannot_take_over, head.offset, lines);
         lines.field("master_current_sync_attempts", upstream.attempts.0);

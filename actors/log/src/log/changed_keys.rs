@@ -1,7 +1,7 @@
 //! Which keys some records change. A read of any other key does not depend on those records.
 
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{BeginSearch, Command, CommandSpec, CommandTraits, ShardNeed, each_key, resolve};
+use simurgh_protocol::command::{Command, CommandTraits, ShardNeed, each_key, has_unsure_keys, resolve};
 use simurgh_storage::KeyHasher;
 use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
 
@@ -60,15 +60,6 @@ pub(super) fn each_hash(command: Command, args: &Args<'_>, hasher: &KeyHasher, w
         with(hasher.key(args.at(key.index)).hash);
     });
     found.is_ok() && has_key
-}
-
-/// Whether the command may use keys that its key specs do not find. They go by the first of a repeated keyword, and a handler by the last.
-pub fn has_unsure_keys(spec: &CommandSpec, args: &Args<'_>) -> bool {
-    spec.keys.iter().any(|key_spec| match key_spec.begin {
-        BeginSearch::Index(_) => false,
-        BeginSearch::Keyword { keyword, .. } => (1..args.len()).filter(|at| args.is(*at, keyword)).nth(1).is_some(),
-        BeginSearch::Unknown => true,
-    })
 }
 
 #[test]

@@ -10,6 +10,7 @@
 //! | `buffer`, `file_queue` | the bytes that wait for the file, and how the writer takes them |
 //! | `published` | gives events to the machine of `positions`, and publishes the result |
 //! | `wishes`, `waiters` | asking for a position, and waiting for it |
+//! | `lease` | whether a read needs a round of confirmation |
 //! | `changed_keys` | which keys some records change |
 //! | `unwritten` | which reads need not wait while the disk refuses records |
 //! | `embargo` | the position that a Pub/Sub message waits for |
@@ -21,6 +22,7 @@ pub(crate) mod changed_keys;
 pub(crate) mod disk_speed;
 pub(crate) mod embargo;
 mod file_queue;
+mod lease;
 pub(crate) mod message;
 pub(crate) mod observer;
 pub(crate) mod pacer;
@@ -63,6 +65,7 @@ pub struct Log {
     waiting: Vec<CoreWaiters>,
     /// Known only while writes are refused.
     unwritten: Lock<Option<UnwrittenKeys>>,
+    grant_end_ns: AtomicU64,
     has_backlog: AtomicBool,
     /// Changes must be recorded even without a file: for replicas, or to find a replica's local writes.
     wants_records: AtomicBool,
@@ -96,6 +99,7 @@ impl Log {
             wishes: CachePadded::default(),
             waiting: (0..cores).map(|_| CoreWaiters::default()).collect(),
             unwritten: Lock::default(),
+            grant_end_ns: AtomicU64::default(),
             has_backlog: AtomicBool::default(),
             wants_records: AtomicBool::default(),
             has_timestamps: AtomicBool::default(),

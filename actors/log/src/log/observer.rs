@@ -28,6 +28,8 @@ pub enum LogFact {
     Committed(LogPlace),
     /// The same, as a position in its own file.
     FileCommitted(EpochStart, u64),
+    /// A majority has written a primary's epoch up to this place, and has not synced it.
+    Replicated(LogPlace),
     /// The primary of this epoch lets the replies of reads go.
     ReadsConfirmed(u64),
 }

@@ -41,6 +41,8 @@ pub(super) struct Published {
 #[derive(Default)]
 struct PublishedGroup {
     committed: AtomicU64,
+    replicated: AtomicU64,
+    lease_end_ns: AtomicU64,
     confirmed_round: AtomicU64,
     sent_round: AtomicU64,
 }
@@ -59,8 +61,15 @@ impl Published {
         if actions.contains(Actions::PUBLISH_GROUP) {
             self.group.sent_round.store(reached.sent_round, SeqCst);
             self.group.committed.store(reached.committed, Release);
+            self.group.replicated.store(reached.replicated, Release);
+            self.group.lease_end_ns.store(positions.lease_end_ns(), SeqCst);
             self.group.confirmed_round.store(reached.confirmed_round, Release);
         }
+    }
+
+    #[inline]
+    pub fn lease_end_ns(&self) -> u64 {
+        self.group.lease_end_ns.load(SeqCst)
     }
 
     /// No link has sent a higher round.
@@ -82,9 +91,11 @@ pub struct LogProgress {
     pub leads_others: bool,
     /// That epoch and its committed offset, once there is one.
     pub committed: Option<LogEnd>,
+    /// The same for the offset that a majority has written.
+    pub replicated: Option<LogEnd>,
     /// A read waits for a round that has not been answered.
     pub has_open_round: bool,
-    /// Something waits for the members of an asynchronous group. A wait for this node's own disk does not count.
+    /// Something waits for the syncs of members, where that is not the rule. A wait for this node's own disk does not count.
     pub is_commit_awaited: bool,
 }
 
@@ -97,6 +108,7 @@ impl LogProgress {
 
 /// What the simulator's judges need to know of the time before an event.
 struct Judged {
+    replicated: Option<LogEnd>,
     committed: Option<LogEnd>,
     confirmed_round: u64,
 }
@@ -104,16 +116,20 @@ struct Judged {
 impl Judged {
     fn of(positions: &Positions) -> Self {
         let committed = positions.leadership().and_then(Leadership::committed);
-        Self { committed, confirmed_round: positions.reached().confirmed_round }
+        let replicated = positions.leadership().and_then(Leadership::replicated);
+        Self { replicated, committed, confirmed_round: positions.reached().confirmed_round }
     }
 
     /// What a count of the quorum has made true since.
     fn facts(&self, positions: &Positions) -> Vec<LogFact> {
-        let Some(Leadership { start, quorum }) = positions.leadership() else { return Vec::new() };
+        let Some(Leadership { start, quorum, .. }) = positions.leadership() else { return Vec::new() };
         let now = Self::of(positions);
         let mut facts = Vec::new();
         if let Some(end) = now.committed.filter(|end| Some(*end) != self.committed) {
             facts.push(LogFact::Committed(start.at(end.offset)));
+        }
+        if let Some(end) = now.replicated.filter(|end| Some(*end) != self.replicated && Some(*end) != now.committed) {
+            facts.push(LogFact::Replicated(start.at(end.offset)));
         }
         if now.confirmed_round > self.confirmed_round {
             facts.push(LogFact::ReadsConfirmed(start.epoch));
@@ -229,6 +245,7 @@ impl Log {
         match promise {
             Promise::InForce => self.published.written.load(Acquire),
             Promise::Synced => self.published.synced.load(Acquire),
+            Promise::Replicated => self.published.group.replicated.load(Acquire),
             Promise::Quorum => self.published.group.committed.load(Acquire),
             Promise::Confirmed => self.published.group.confirmed_round.load(Acquire),
         }
@@ -256,6 +273,7 @@ impl Log {
             led: leadership.map(|leadership| leadership.start),
             leads_others: leadership.is_some_and(|leadership| !leadership.quorum.is_alone()),
             committed: leadership.and_then(Leadership::committed),
+            replicated: leadership.and_then(Leadership::replicated),
             has_open_round,
             is_commit_awaited: has_open_round || (awaited > reached.committed && !is_copied()),
         }

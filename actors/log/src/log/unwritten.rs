@@ -143,6 +143,10 @@ impl Log {
     }
 
     fn ask_keys(&self, promise: Promise, question: &dyn Fn(&UnwrittenKeys) -> bool) -> bool {
+        // A reply that is spared gets no confirmation.
+        if promise == Promise::Replicated && !self.holds_lease() && self.progress().led.is_some() {
+            return false;
+        }
         let mut unwritten = self.unwritten.lock();
         let Some(keys) = unwritten.as_mut().filter(|_| promise < Promise::Quorum) else { return false };
         // A write that was admitted before the failure may have been appended since.

@@ -21,7 +21,7 @@ struct PositionWaiter {
 impl PositionWaiter {
     /// The wait cannot end before this node's file is written so far. A quorum may do without that file.
     fn written_least(&self) -> u64 {
-        if self.promise < Promise::Quorum { self.position } else { 0 }
+        if self.promise.needs_members() { 0 } else { self.position }
     }
 }
 

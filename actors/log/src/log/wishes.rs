@@ -6,6 +6,8 @@
 use super::Log;
 use crate::positions::event::Event;
 use crate::positions::promise::FsyncMode;
+use simurgh_kernel::time;
+use simurgh_protocol::config::GroupDurability;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, SeqCst};
 use std::task::Waker;
@@ -77,7 +79,9 @@ impl Log {
 
     fn want_committed(&self, core: usize, position: u64) {
         self.want_mark_synced(core, position);
-        if !self.status().waits_for_quorum && self.wishes.awaited_position.fetch_max(position, SeqCst) < position {
+        if self.status().durability != GroupDurability::Quorum
+            && self.wishes.awaited_position.fetch_max(position, SeqCst) < position
+        {
             self.wake_links();
         }
     }
@@ -107,7 +111,7 @@ impl Log {
 
     /// Returns the round for a frame that a link to a member sends now.
     pub fn begin_round(&self) -> u64 {
-        self.step(self.owner.lock(), Event::FrameBegun, None);
+        self.step(self.owner.lock(), Event::FrameBegun { now_ns: time::lease_ns() }, None);
         self.published.sent_round()
     }
 

@@ -2,9 +2,9 @@
 
 use super::promise::{FsyncMode, mode_of};
 use super::stage::AofEvent;
-use simurgh_cluster::group::{EpochStart, Quorum};
+use simurgh_cluster::group::{EpochStart, MemberAck, Quorum};
 use simurgh_cluster::replication::MemberClaim;
-use simurgh_protocol::config::Config;
+use simurgh_protocol::config::{Config, GroupDurability};
 
 /// What the rest of the node tells the log.
 #[derive(Debug)]
@@ -14,7 +14,9 @@ pub enum LogEvent {
     /// Replies promise this from now on.
     ModeSet(FsyncMode),
     /// In a group: `group-durability`, and the mode that a file which is on gets without a quorum.
-    DurabilitySet { waits_for_quorum: bool, mode: FsyncMode },
+    DurabilitySet { durability: GroupDurability, mode: FsyncMode },
+    /// The next start would know if the machine has restarted. Until then `replicated` works as `quorum`.
+    BootMarked,
     /// The folder of the storage engine is gone. Writes are refused for this reason until a restart.
     Orphaned(String),
     /// Whether the cores wait for processors.
@@ -28,10 +30,10 @@ pub enum LogEvent {
     Resigned,
     /// A link of `epoch` sends the stream up to `offset`, which the file has at `position`.
     Sent { epoch: u64, offset: u64, position: u64 },
-    /// A member has synced up to `offset`, and has answered `round`. Its link runs on `core`.
-    Acked { member: MemberClaim, offset: u64, round: u64, core: usize },
-    /// On a member, whose link runs on `core`: the primary has committed all that lies before `position` here.
-    CommitHeard { position: u64, core: usize },
+    /// A member has acknowledged. Its link runs on `core`.
+    Acked { member: MemberClaim, ack: MemberAck, core: usize },
+    /// On a member, whose link runs on `core`: these positions of its own file are committed and replicated.
+    CommitHeard { committed: u64, replicated: u64, core: usize },
     /// The group's timer. The writer announces nothing when a new base makes its position count again.
     Ticked,
 
@@ -54,7 +56,7 @@ pub enum LogEvent {
 impl LogEvent {
     /// In a group: the event that puts the durability of `config` in force.
     pub fn durability_of(config: &Config) -> Self {
-        Self::DurabilitySet { waits_for_quorum: config.waits_for_quorum, mode: mode_of(config) }
+        Self::DurabilitySet { durability: config.group_durability, mode: mode_of(config) }
     }
 }
 
@@ -84,8 +86,10 @@ pub(crate) enum Event {
     Writer(WriterEvent),
     /// A read needs the answers to this round of confirmation.
     RoundAsked(u64),
-    /// A link sends a frame, which carries the last round that was asked for.
-    FrameBegun,
+    /// A link sends a frame, which carries the last round that was asked for. The time is that of the clock for leases.
+    FrameBegun {
+        now_ns: u64,
+    },
 }
 
 bitflags::bitflags! {
@@ -95,7 +99,7 @@ bitflags::bitflags! {
         const PUBLISH_STATUS = 1;
         /// The written and the synced position.
         const PUBLISH_FILE = 1 << 1;
-        /// The committed position, the confirmed round and the sent round.
+        /// The positions and the rounds of the group, and the lease.
         const PUBLISH_GROUP = 1 << 2;
         /// The links that wait belong to an epoch that is over.
         const FORGET_LINKS = 1 << 3;

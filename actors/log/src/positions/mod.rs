@@ -5,8 +5,8 @@
 //!                             synced              written                appended
 //! ```
 //!
-//! A group adds the *committed* position, which a majority has synced, and the rounds that confirm reads. That position
-//! has no order with the others: a majority may do without this node's disk.
+//! A group adds the *committed* position, which a majority has synced, and the *replicated* one, which a majority has written. They
+//! have no order with the others: a majority may do without this node's disk. Rounds confirm reads, and renew the lease.
 //!
 //! No position ever falls, not even when the stream is cut back or a new copy replaces the data. Only offsets of the
 //! stream do that. Without a file the positions move on too, because the next base will hold those records.
@@ -23,7 +23,8 @@ mod tests;
 
 use event::{Actions, Event, LogEvent, WriterEvent};
 use promise::FsyncMode;
-use simurgh_cluster::group::{EpochStart, LogEnd, Quorum};
+use simurgh_cluster::group::{EpochStart, LogEnd, MemberAck, Quorum, ReadLease};
+use simurgh_protocol::config::GroupDurability;
 use stage::{AofEvent, AofStage};
 use status::{CopyState, LogStatus};
 
@@ -32,12 +33,18 @@ use status::{CopyState, LogStatus};
 pub(crate) struct Leadership {
     pub start: EpochStart,
     pub quorum: Box<Quorum>,
+    lease: ReadLease,
 }
 
 impl Leadership {
     /// `None` before the epoch's first commit.
     pub fn committed(&self) -> Option<LogEnd> {
         Some(LogEnd { epoch: self.start.epoch, offset: self.quorum.committed_offset()? })
+    }
+
+    /// `None` before the epoch's first commit.
+    pub fn replicated(&self) -> Option<LogEnd> {
+        Some(LogEnd { epoch: self.start.epoch, offset: self.quorum.replicated_offset()? })
     }
 }
 
@@ -50,6 +57,7 @@ pub(crate) struct Reached {
     /// The syncs with which the writer has begun new increments. They move no position.
     pub switch_syncs: u64,
     pub committed: u64,
+    pub replicated: u64,
     /// The highest round of confirmation that a read needs, that a link has sent, and that a majority has answered.
     pub asked_round: u64,
     pub sent_round: u64,
@@ -64,6 +72,9 @@ pub(crate) struct Positions {
     /// Why writes are refused.
     refusal: Option<String>,
     leadership: Option<Leadership>,
+    /// `group-durability`, and the mode of the file that the directives choose.
+    chosen: (GroupDurability, FsyncMode),
+    is_boot_marked: bool,
 }
 
 impl Positions {
@@ -84,6 +95,15 @@ impl Positions {
         self.leadership.as_ref()
     }
 
+    /// Until when reads need no round. A primary that is the only member has nobody to ask.
+    pub fn lease_end_ns(&self) -> u64 {
+        match &self.leadership {
+            Some(Leadership { quorum, .. }) if quorum.is_alone() && quorum.committed_offset().is_some() => u64::MAX,
+            Some(leadership) => leadership.lease.ends_ns(),
+            None => 0,
+        }
+    }
+
     /// Takes an event. Panics if the positions lose their order, because a reply could then promise too much.
     #[inline]
     pub fn step(&mut self, event: Event) -> Actions {
@@ -95,13 +115,14 @@ impl Positions {
                 self.reached.asked_round = self.reached.asked_round.max(round);
                 Actions::WAKE_LINKS | self.count(|_| {})
             }
-            Event::FrameBegun => self.send_round(),
+            Event::FrameBegun { now_ns } => self.renew_lease(now_ns) | self.send_round(),
         };
         let Reached { appended, written, synced, committed, asked_round, sent_round, confirmed_round, .. } =
             self.reached;
         assert!(synced <= written, "only what is written can be synced");
         assert!(written <= appended, "only what is appended can be written");
         assert!(committed >= committed_before, "a commit never falls");
+        assert!(committed <= self.reached.replicated, "what is synced is written");
         assert!(sent_round.max(confirmed_round) <= asked_round, "a round begins with the read that needs it");
         actions
     }
@@ -127,7 +148,11 @@ impl Positions {
         match event {
             LogEvent::File(event) => self.advance_stage(event),
             LogEvent::ModeSet(mode) => self.set_mode(mode),
-            LogEvent::DurabilitySet { waits_for_quorum, mode } => self.set_durability(waits_for_quorum, mode),
+            LogEvent::DurabilitySet { durability, mode } => self.set_durability(durability, mode),
+            LogEvent::BootMarked => {
+                self.is_boot_marked = true;
+                self.set_durability(self.chosen.0, self.chosen.1)
+            }
             LogEvent::Orphaned(why) => {
                 self.status.is_orphaned = true;
                 self.set_refusal(Some(why))
@@ -135,13 +160,13 @@ impl Positions {
             LogEvent::ProcessorsShort(is_short) => self.set_status(|status| status.is_short_of_processors = is_short),
             LogEvent::GroupEntered => self.set_status(|status| status.is_in_group = true),
             LogEvent::Led { start, quorum } => {
-                self.leadership = Some(Leadership { start, quorum });
+                self.leadership = Some(Leadership { start, quorum, lease: ReadLease::default() });
                 // A single member has confirmed rounds without sending them.
-                self.send_round() | self.take_new_copy() | Actions::FORGET_LINKS
+                self.send_round() | self.take_new_copy() | Actions::FORGET_LINKS | Actions::PUBLISH_GROUP
             }
             LogEvent::Resigned => {
                 self.leadership = None;
-                Actions::FORGET_LINKS
+                Actions::FORGET_LINKS | Actions::PUBLISH_GROUP
             }
             LogEvent::Sent { epoch, offset, position } => {
                 if let Some(leadership) = self.leadership.as_mut().filter(|it| it.start.epoch == epoch) {
@@ -150,12 +175,12 @@ impl Positions {
                 Actions::empty()
             }
             LogEvent::Acked { member, .. } if !self.leads(member.epoch) => Actions::empty(),
-            LogEvent::Acked { member, offset, round, .. } => {
-                let round = round.min(self.reached.sent_round);
-                self.count(|quorum| quorum.note_ack(member.node, offset, round))
+            LogEvent::Acked { member, ack, .. } => {
+                let ack = MemberAck { round: ack.round.min(self.reached.sent_round), ..ack };
+                self.count(|quorum| quorum.note_ack(member.node, ack))
             }
-            LogEvent::CommitHeard { position, .. } => self.commit(position, 0),
-            LogEvent::Ticked => self.count_own_sync(),
+            LogEvent::CommitHeard { committed, replicated, .. } => self.commit(committed, replicated.max(committed), 0),
+            LogEvent::Ticked => self.count_own_file(),
             LogEvent::CopyDoubted => self.set_status(|status| status.copy = status.copy.min(CopyState::Doubtful)),
             LogEvent::CopyTrusted => self.set_status(|status| status.copy = CopyState::Current),
             LogEvent::CopyLost => self.set_status(|status| status.copy = CopyState::Unknown),
@@ -183,7 +208,7 @@ impl Positions {
         reached.appended = appended;
         reached.written = written;
         reached.synced = synced;
-        let counted = if self.leadership.is_some() { self.count_own_sync() } else { Actions::empty() };
+        let counted = if self.leadership.is_some() { self.count_own_file() } else { Actions::empty() };
         Actions::PUBLISH_FILE | Actions::WAKE_KEPT | counted
     }
 
@@ -196,15 +221,25 @@ impl Positions {
 
     /// Where a quorum is the default, every write is synced. The path of `always` does that with the fewest wake-ups.
     fn set_mode(&mut self, mode: FsyncMode) -> Actions {
-        let syncs_each = self.status.waits_for_quorum && mode != FsyncMode::Off;
+        self.chosen.1 = mode;
+        let syncs_each = self.status.durability == GroupDurability::Quorum && mode != FsyncMode::Off;
         self.status.mode = if syncs_each { FsyncMode::Always } else { mode };
         Actions::PUBLISH_STATUS | Actions::WAKE_WRITER
     }
 
-    fn set_durability(&mut self, waits_for_quorum: bool, mode: FsyncMode) -> Actions {
-        self.status.waits_for_quorum = waits_for_quorum;
-        self.status.has_promised_quorum |= waits_for_quorum;
-        if self.status.mode == FsyncMode::Off { Actions::PUBLISH_STATUS } else { self.set_mode(mode) }
+    /// Switching the file on or off is left to the file's own events.
+    fn set_durability(&mut self, chosen: GroupDurability, mode: FsyncMode) -> Actions {
+        self.chosen.0 = chosen;
+        let must_sync = chosen == GroupDurability::Replicated && !self.is_boot_marked;
+        self.status.durability = if must_sync { GroupDurability::Quorum } else { chosen };
+        self.status.has_promised_quorum |= self.status.durability == GroupDurability::Quorum;
+        self.status.has_promised_replication |= self.status.durability == GroupDurability::Replicated;
+        // The frames that follow grant no lease.
+        if let Some(leadership) = self.leadership.as_mut().filter(|_| chosen != GroupDurability::Replicated) {
+            leadership.lease = ReadLease::default();
+        }
+        let is_off = self.status.mode == FsyncMode::Off || mode == FsyncMode::Off;
+        Actions::PUBLISH_GROUP | if is_off { Actions::PUBLISH_STATUS } else { self.set_mode(mode) }
     }
 
     fn set_refusal(&mut self, refusal: Option<String>) -> Actions {
@@ -231,36 +266,51 @@ impl Positions {
         if before == self.reached.sent_round { Actions::empty() } else { Actions::PUBLISH_GROUP }
     }
 
-    /// The synced position also moves while there is no file. It counts once a base covers it.
+    /// Begins a round if the lease needs one. All links send it, because this one may lead to a node that does not count.
+    fn renew_lease(&mut self, now_ns: u64) -> Actions {
+        let round = self.reached.sent_round + 1;
+        let leadership = self.leadership.as_mut().filter(|_| self.status.durability == GroupDurability::Replicated);
+        if !leadership.is_some_and(|leadership| leadership.lease.asks_for(round, now_ns)) {
+            return Actions::empty();
+        }
+        self.reached.asked_round = self.reached.asked_round.max(round);
+        Actions::WAKE_LINKS
+    }
+
+    /// The positions also move while there is no file. They count once a base covers them.
     #[inline(never)]
-    fn count_own_sync(&mut self) -> Actions {
-        let position = self.reached.synced;
+    fn count_own_file(&mut self) -> Actions {
+        let Reached { written, synced, .. } = self.reached;
         if !self.status.stage.is_as_promised() {
             return Actions::empty();
         }
-        self.count(|quorum| quorum.note_own_sync(position))
+        let written = if self.status.durability == GroupDurability::Replicated { written } else { synced };
+        self.count(|quorum| quorum.note_own_file(synced, written))
     }
 
     /// Changes the count of the epoch that this node leads, and commits what that allows.
     fn count(&mut self, change: impl FnOnce(&mut Quorum)) -> Actions {
-        let Some(Leadership { quorum, .. }) = &mut self.leadership else { return Actions::empty() };
+        let Some(Leadership { quorum, lease, .. }) = &mut self.leadership else { return Actions::empty() };
         let before = quorum.committed_offset();
         change(quorum);
         assert!(quorum.committed_offset() >= before, "the committed offset of an epoch never falls");
         let is_first = before.is_none() && quorum.committed_offset().is_some();
         let first = if is_first { Actions::WAKE_GROUP | Actions::WAKE_KEPT } else { Actions::empty() };
-        let position = quorum.committed_position().unwrap_or(0);
+        let committed = quorum.committed_position().unwrap_or(0);
+        let replicated = quorum.replicated_position().unwrap_or(0);
         let round = quorum.confirmed_round(self.reached.asked_round).unwrap_or(0);
-        self.commit(position, round) | first | Actions::REPORT_COUNT
+        let leased = if lease.note_confirmed(round) || is_first { Actions::PUBLISH_GROUP } else { Actions::empty() };
+        self.commit(committed, replicated, round) | first | leased | Actions::REPORT_COUNT
     }
 
     /// A new epoch or a new link counts from nothing, so it may well report less than is committed already.
-    fn commit(&mut self, position: u64, round: u64) -> Actions {
+    fn commit(&mut self, committed: u64, replicated: u64, round: u64) -> Actions {
         let reached = &mut self.reached;
-        if position <= reached.committed && round <= reached.confirmed_round {
+        if committed <= reached.committed && replicated <= reached.replicated && round <= reached.confirmed_round {
             return Actions::empty();
         }
-        reached.committed = reached.committed.max(position);
+        reached.committed = reached.committed.max(committed);
+        reached.replicated = reached.replicated.max(replicated);
         reached.confirmed_round = reached.confirmed_round.max(round);
         Actions::PUBLISH_GROUP | Actions::WAKE_KEPT
     }

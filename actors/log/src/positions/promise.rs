@@ -1,21 +1,22 @@
 //! When a reply may leave.
 //!
 //! A reply has a position: the end of the last record that it may show. That is its own record for a write, and the last
-//! change of its shards for a read, or under a quorum that of its keys. It leaves once its [`Promise`] is kept up to that position.
+//! change of its shards for a read, or where members count that of its keys. It leaves once its [`Promise`] is kept up to that position.
 //!
 //! | in force | promise | kept when the record is |
 //! | --- | --- | --- |
 //! | `appendonly no`, `appendfsync deferred` | none | |
 //! | `no`, `everysec`, `write` | `InForce` | written to the file |
 //! | `always` | `Synced` | on the disk |
+//! | `group-durability replicated` | `Replicated` | in the files of a majority. A read on the primary also needs a lease or `Confirmed` |
 //! | `group-durability quorum` | `Quorum` | on the disks of a majority. A read on the primary also needs `Confirmed` |
 //!
 //! CLIENT DURABILITY can ask more of the file, and can ask for a quorum or give it up. Pub/Sub messages and the bytes for
 //! replicas wait by the same rule.
 
 use super::choice::{DurabilityChoice, GroupChoice};
-use super::status::{IS_SWITCHING, LogStatus};
-use simurgh_protocol::config::{AppendFsync, Config};
+use super::status::{IS_REPLICATED, IS_SWITCHING, LogStatus};
+use simurgh_protocol::config::{AppendFsync, Config, GroupDurability};
 
 /// What a reply promises about the append-only file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,13 +57,22 @@ pub enum Promise {
     InForce,
     /// On the disk, whatever the mode in force.
     Synced,
+    /// In the files of a majority of the group's members.
+    Replicated,
     /// On the disks of a majority of the group's members.
     Quorum,
-    /// No record, but a round of confirmation has been answered. It follows a read under `Quorum`.
+    /// No record, but a round of confirmation has been answered. It follows a read that has no lease.
     Confirmed,
 }
 
 impl Promise {
+    /// Whether other nodes must keep it.
+    #[inline]
+    #[must_use]
+    pub fn needs_members(self) -> bool {
+        self >= Self::Replicated
+    }
+
     /// The stronger of the server's mode and the client's choice. `None` if replies need not wait.
     #[must_use]
     pub fn of(in_force: FsyncMode, chosen: Option<FsyncMode>) -> Option<Self> {
@@ -75,8 +85,11 @@ impl Promise {
 
     /// What the replies of a client with this choice wait for.
     pub(crate) fn with_choice(status: LogStatus, chosen: DurabilityChoice) -> Option<Self> {
-        let needs_quorum = chosen.group.map_or(status.waits_for_quorum, |group| group == GroupChoice::Quorum);
-        if needs_quorum { Some(Self::Quorum) } else { Self::of(status.mode, chosen.file) }
+        match (chosen.group, status.durability) {
+            (Some(GroupChoice::Quorum), _) | (None, GroupDurability::Quorum) => Some(Self::Quorum),
+            (None, GroupDurability::Replicated) => Some(Self::Replicated),
+            (Some(GroupChoice::Async), _) | (None, GroupDurability::Async) => Self::of(status.mode, chosen.file),
+        }
     }
 
     /// What other replies wait for, from the published word of the status.
@@ -84,8 +97,13 @@ impl Promise {
     /// A change to a new file takes several syncs. `deferred` would get far ahead of the file meanwhile, so it waits then.
     #[inline]
     pub(crate) fn by_default(word: u32) -> Option<Self> {
-        const BY_MODE: [Option<Promise>; 32] = {
-            let mut promises = [Some(Promise::Quorum); 32];
+        const BY_MODE: [Option<Promise>; 2 * IS_REPLICATED as usize] = {
+            let mut promises = [Some(Promise::Quorum); _];
+            let mut word = IS_REPLICATED as usize;
+            while word < promises.len() {
+                promises[word] = Some(Promise::Replicated);
+                word += 1;
+            }
             let mut switch = 0;
             while switch <= IS_SWITCHING as usize {
                 promises[switch | FsyncMode::Off as usize] = None;

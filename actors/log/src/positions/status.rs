@@ -2,6 +2,7 @@
 
 use super::promise::FsyncMode;
 use super::stage::AofStage;
+use simurgh_protocol::config::GroupDurability;
 
 /// What a node that is not the primary may show its clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,10 +30,12 @@ pub struct LogStatus {
     pub is_orphaned: bool,
     /// The node is in a group, or looks for one.
     pub is_in_group: bool,
-    /// Replies wait for a quorum, unless their client chooses `async`.
-    pub waits_for_quorum: bool,
-    /// That has been so at some time. Replies from then may still wait.
+    /// What replies wait for, unless their client chooses otherwise.
+    pub durability: GroupDurability,
+    /// That has been `quorum` at some time. Replies from then may still wait.
     pub has_promised_quorum: bool,
+    /// The same for `replicated`.
+    pub has_promised_replication: bool,
     pub copy: CopyState,
     /// This member could not apply the stream. Its log stays valid for elections until the full sync replaces it.
     pub needs_full_sync: bool,
@@ -46,11 +49,11 @@ pub struct LogStatus {
     pub(crate) is_closing: bool,
 }
 
-/// The lowest five bits of the word decide the default promise: the mode, and the next two flags.
+/// The lowest six bits of the word decide the default promise: the mode, and the next three flags.
 const MODE_MASK: u32 = 7;
 const WAITS_FOR_QUORUM: u32 = 1 << 3;
 pub(super) const IS_SWITCHING: u32 = 1 << 4;
-const REFUSES: u32 = 1 << 5;
+pub(super) const IS_REPLICATED: u32 = 1 << 5;
 const IS_STALLED: u32 = 1 << 6;
 const IS_ORPHANED: u32 = 1 << 7;
 const IS_IN_GROUP: u32 = 1 << 8;
@@ -59,6 +62,8 @@ const NEEDS_FULL_SYNC: u32 = 1 << 10;
 const MAY_BE_CUT: u32 = 1 << 11;
 const IS_SHORT_OF_PROCESSORS: u32 = 1 << 12;
 const IS_CLOSING: u32 = 1 << 13;
+const REFUSES: u32 = 1 << 14;
+const HAS_PROMISED_REPLICATION: u32 = 1 << 15;
 const STAGE_SHIFT: u32 = 16;
 const COPY_SHIFT: u32 = 24;
 
@@ -66,19 +71,21 @@ impl LogStatus {
     /// Whether batches wait for the commit of the one before (see [`Pacer`](crate::Pacer)).
     #[inline]
     pub fn is_paced(self) -> bool {
-        self.is_short_of_processors && self.waits_for_quorum
+        self.is_short_of_processors && self.durability == GroupDurability::Quorum
     }
 
     pub(crate) fn to_word(self) -> u32 {
         let flag = |is_set: bool, bit: u32| if is_set { bit } else { 0 };
         self.mode as u32
-            | flag(self.waits_for_quorum, WAITS_FOR_QUORUM)
+            | flag(self.durability == GroupDurability::Quorum, WAITS_FOR_QUORUM)
+            | flag(self.durability == GroupDurability::Replicated, IS_REPLICATED)
             | flag(self.is_switching, IS_SWITCHING)
             | flag(self.refuses, REFUSES)
             | flag(self.is_stalled, IS_STALLED)
             | flag(self.is_orphaned, IS_ORPHANED)
             | flag(self.is_in_group, IS_IN_GROUP)
             | flag(self.has_promised_quorum, HAS_PROMISED_QUORUM)
+            | flag(self.has_promised_replication, HAS_PROMISED_REPLICATION)
             | flag(self.needs_full_sync, NEEDS_FULL_SYNC)
             | flag(self.may_be_cut, MAY_BE_CUT)
             | flag(self.is_short_of_processors, IS_SHORT_OF_PROCESSORS)
@@ -117,8 +124,13 @@ impl LogStatus {
             is_stalled: word & IS_STALLED != 0,
             is_orphaned: word & IS_ORPHANED != 0,
             is_in_group: word & IS_IN_GROUP != 0,
-            waits_for_quorum: word & WAITS_FOR_QUORUM != 0,
+            durability: match word & (WAITS_FOR_QUORUM | IS_REPLICATED) {
+                0 => GroupDurability::Async,
+                IS_REPLICATED => GroupDurability::Replicated,
+                _ => GroupDurability::Quorum,
+            },
             has_promised_quorum: word & HAS_PROMISED_QUORUM != 0,
+            has_promised_replication: word & HAS_PROMISED_REPLICATION != 0,
             needs_full_sync: word & NEEDS_FULL_SYNC != 0,
             may_be_cut: word & MAY_BE_CUT != 0,
             is_switching: word & IS_SWITCHING != 0,

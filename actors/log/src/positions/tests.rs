@@ -10,6 +10,8 @@ use simurgh_cluster::replication::MemberClaim;
 
 const MODES: [FsyncMode; 6] =
     [FsyncMode::Off, FsyncMode::No, FsyncMode::EverySecond, FsyncMode::Write, FsyncMode::Always, FsyncMode::Deferred];
+const DURABILITIES: [GroupDurability; 3] =
+    [GroupDurability::Async, GroupDurability::Replicated, GroupDurability::Quorum];
 const FILE_EVENTS: [AofEvent; 10] = [
     AofEvent::Loaded { has_file: true },
     AofEvent::Loaded { has_file: false },
@@ -30,7 +32,8 @@ enum Deed {
     Sync,
     File(AofEvent),
     SetMode(FsyncMode),
-    SetDurability(bool, FsyncMode),
+    SetDurability(GroupDurability, FsyncMode),
+    MarkBoot,
     Refuse(bool),
     EndStall,
     Lead { members: u64 },
@@ -49,7 +52,8 @@ fn deeds() -> impl Strategy<Value = Vec<Deed>> {
         4 => Just(Deed::Sync),
         3 => select(&FILE_EVENTS[..]).prop_map(Deed::File),
         1 => select(&MODES[..]).prop_map(Deed::SetMode),
-        1 => (any::<bool>(), select(&MODES[..])).prop_map(|(is_on, mode)| Deed::SetDurability(is_on, mode)),
+        1 => (select(&DURABILITIES[..]), select(&MODES[..])).prop_map(|(chosen, mode)| Deed::SetDurability(chosen, mode)),
+        1 => Just(Deed::MarkBoot),
         1 => any::<bool>().prop_map(Deed::Refuse),
         1 => Just(Deed::EndStall),
         2 => (1..=5u64).prop_map(|members| Deed::Lead { members }),
@@ -103,7 +107,11 @@ impl World {
             *acked = offset.max(*acked);
         }
         let member = MemberClaim { group: GroupId(1), epoch, node: NodeId(node) };
-        self.tell(LogEvent::Acked { member, offset, round, core: 0 })
+        self.tell(LogEvent::Acked {
+            member,
+            ack: MemberAck { synced: offset, written: self.written.max(offset), round },
+            core: 0,
+        })
     }
 
     fn perform(&mut self, deed: Deed) -> Actions {
@@ -119,9 +127,8 @@ impl World {
             }
             Deed::File(event) => self.tell(LogEvent::File(event)),
             Deed::SetMode(mode) => self.tell(LogEvent::ModeSet(mode)),
-            Deed::SetDurability(waits_for_quorum, mode) => {
-                self.tell(LogEvent::DurabilitySet { waits_for_quorum, mode })
-            }
+            Deed::SetDurability(durability, mode) => self.tell(LogEvent::DurabilitySet { durability, mode }),
+            Deed::MarkBoot => self.tell(LogEvent::BootMarked),
             Deed::Refuse(true) => self.positions.step(Event::Writer(WriterEvent::Refused("full".to_owned()))),
             Deed::Refuse(false) => self.positions.step(Event::Writer(WriterEvent::Accepted)),
             Deed::EndStall => self.positions.step(Event::Writer(WriterEvent::StallEnded)),
@@ -132,7 +139,7 @@ impl World {
                 self.ack(node, self.written.saturating_sub(behind), epoch, round)
             }
             Deed::Read => self.positions.step(Event::RoundAsked(self.positions.reached.sent_round + 1)),
-            Deed::SendFrame => self.positions.step(Event::FrameBegun),
+            Deed::SendFrame => self.positions.step(Event::FrameBegun { now_ns: 1 }),
             Deed::Tick => self.tell(LogEvent::Ticked),
         }
     }
@@ -164,7 +171,8 @@ proptest! {
                 prop_assert!(!status.is_stalled);
                 prop_assert!(actions.contains(Actions::PUBLISH_FILE | Actions::WAKE_KEPT));
             }
-            if (after.committed, after.confirmed_round) != (before.committed, before.confirmed_round) {
+            let of_group = |it: Reached| (it.committed, it.replicated, it.confirmed_round);
+            if of_group(after) != of_group(before) {
                 prop_assert!(actions.contains(Actions::PUBLISH_GROUP | Actions::WAKE_KEPT));
             }
             prop_assert!(after.sent_round == before.sent_round || actions.contains(Actions::PUBLISH_GROUP));
@@ -260,6 +268,39 @@ fn a_round_counts_only_once_it_was_sent() {
     let early = world.perform_all(&[Deed::Lead { members: 3 }, Deed::Sync, Deed::Read, ack(2, 1), ack(3, 1)]);
     assert_eq!((early.committed, early.confirmed_round), (1, 0));
     assert_eq!(world.perform_all(&[Deed::SendFrame, ack(2, 1)]).confirmed_round, 1);
+}
+
+#[test]
+fn an_unsynced_write_counts_only_once_the_boot_is_marked() {
+    let mut world = World::loaded();
+    let replicated = Deed::SetDurability(GroupDurability::Replicated, FsyncMode::EverySecond);
+    world.perform_all(&[Deed::SetMode(FsyncMode::EverySecond), replicated, Deed::Lead { members: 2 }, Deed::Sync]);
+    assert_eq!(world.perform_all(&[ack(2, 0), Deed::Write(4), ack(2, 0)]).replicated, 1);
+    assert_eq!(world.positions.status.mode, FsyncMode::Always);
+    let reached = world.perform_all(&[Deed::MarkBoot, Deed::Tick]);
+    assert_eq!((reached.replicated, reached.committed, world.positions.status.mode), (5, 1, FsyncMode::EverySecond));
+}
+
+#[test]
+fn a_lease_needs_the_answer_to_its_round_and_ends_with_the_epoch() {
+    let replicated = Deed::SetDurability(GroupDurability::Replicated, FsyncMode::EverySecond);
+    let other_mode = Deed::SetDurability(GroupDurability::Quorum, FsyncMode::EverySecond);
+    for ending in [Deed::Resign, Deed::Lead { members: 3 }, other_mode] {
+        let mut world = World::loaded();
+        world.perform_all(&[
+            Deed::MarkBoot,
+            replicated,
+            Deed::Lead { members: 3 },
+            Deed::Sync,
+            Deed::SendFrame,
+            ack(2, 0),
+        ]);
+        assert_eq!(world.positions.lease_end_ns(), 0);
+        assert!(world.perform(ack(2, 1)).contains(Actions::PUBLISH_GROUP));
+        assert!(world.positions.lease_end_ns() > 0);
+        assert!(world.perform(ending).contains(Actions::PUBLISH_GROUP));
+        assert_eq!(world.positions.lease_end_ns(), 0);
+    }
 }
 
 #[test]

@@ -58,6 +58,9 @@ pub trait WriterHost: Send + std::marker::Sync {
     /// Records in the manifest that the file has ended in order at `position`.
     fn note_orderly_stop(&self, position: u64) -> HostFuture<'_, ()>;
 
+    /// Lets the next start know that the kernel may have dropped records.
+    fn note_failed_sync(&self) -> HostFuture<'_, ()>;
+
     /// Stops the node, so that it acknowledges nothing that may be lost.
     fn fail(&self, why: String) -> HostFuture<'_, ()>;
 }

@@ -24,6 +24,7 @@ use simurgh_kernel::core::{AbortOnUnwind, Core};
 use simurgh_kernel::disk::{LogFile, Sync};
 use simurgh_kernel::sync::{Mutex, oneshot};
 use simurgh_kernel::time;
+use simurgh_protocol::config::GroupDurability;
 use simurgh_storage::aof::seal::Sealer;
 use std::sync::Arc;
 use std::time::Duration;
@@ -169,7 +170,7 @@ async fn write_for(writing: Arc<Mutex<AofWriter>>, log: Arc<Log>, host: Arc<dyn 
     loop {
         log.appended(core).await;
         // If the disk hung, this core could not send its clients to the next primary.
-        let leads_quorum = log.status().waits_for_quorum && !host.is_replica();
+        let leads_quorum = log.status().durability == GroupDurability::Quorum && !host.is_replica();
         if log.status().mode != FsyncMode::Off && log.disk_speed.is_quick() && !log.status().refuses && !leads_quorum {
             // Without a sync to share, looking for more requests costs more than the writes that it saves.
             if log.status().mode == FsyncMode::Always {

@@ -10,7 +10,6 @@ use super::Client;
 use super::wait::{Attendant, GivenUp};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
-use simurgh_log::Promise;
 use simurgh_protocol::CommandError;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::memory::transient::CopyGuard;
@@ -112,9 +111,7 @@ impl DeferredRead {
     pub fn hold_reply(client: &mut Client, position: u64) {
         let (Some(promise), start) = (client.session.promise(), client.reply.len()) else { return };
         client.reply.holds.add(&client.session, start, position, promise);
-        if promise == Promise::Quorum {
-            client.reply.holds.add_confirmation(&client.session, start);
-        }
+        client.reply.holds.add_confirmation(&client.session, start, promise);
     }
 
     /// The same for a read that began in `epoch`. It fails in a later one: the group may have given up writes that it has seen.

@@ -87,7 +87,7 @@ impl Session {
     #[inline]
     fn waives_quorum(&self) -> bool {
         self.durability.group_choice() == Some(GroupChoice::Async)
-            && self.live.config.waits_for_quorum
+            && self.live.config.group_durability.waits_for_members()
             && self.node.store.log().status().is_in_group
     }
 

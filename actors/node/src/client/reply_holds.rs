@@ -74,14 +74,14 @@ impl ReplyHolds {
     pub fn outruns_group(&self, log: &Log) -> bool {
         const UNCOMMITTED_BYTES_MAX: u64 = 8 << 20;
         self.0.back().is_some_and(|last| {
-            last.promise >= Promise::Quorum
-                && log.kept(Promise::InForce).saturating_sub(log.kept(Promise::Quorum)) > UNCOMMITTED_BYTES_MAX
+            last.promise.needs_members()
+                && log.kept(Promise::InForce).saturating_sub(log.kept(Promise::Replicated)) > UNCOMMITTED_BYTES_MAX
         })
     }
 
     /// The last position that a reply needs from the group.
     pub fn awaited_of_group(&self) -> Option<(Promise, u64)> {
-        let hold = self.0.iter().rfind(|hold| hold.promise >= Promise::Quorum)?;
+        let hold = self.0.iter().rfind(|hold| hold.promise.needs_members())?;
         Some((hold.promise, hold.position))
     }
 
@@ -120,14 +120,16 @@ impl ReplyHolds {
     #[inline]
     pub(crate) fn is_kept(session: &Session, promise: Promise, position: u64) -> bool {
         position <= session.node.store.log().kept(promise)
-            && (promise < Promise::Quorum || !session.shared.close_asap.load(Relaxed))
+            && (!promise.needs_members() || !session.shared.close_asap.load(Relaxed))
     }
 
     /// On the primary of a group, the replies from byte `start` on wait until it is known that it still was the primary.
-    #[cold]
-    pub(crate) fn add_confirmation(&mut self, session: &Session, start: usize) {
+    /// That is only for a `promise` that needs members.
+    #[inline(never)]
+    pub(crate) fn add_confirmation(&mut self, session: &Session, start: usize, promise: Promise) {
         let store = &session.node.store;
-        if !store.replication().is_replica() {
+        let needs_round = promise == Promise::Quorum || (promise == Promise::Replicated && !store.log().holds_lease());
+        if needs_round && !store.replication().is_replica() {
             planted!(UnconfirmedReads, return);
             let round = store.log().ask_round();
             store.log().want(session.shared.core(), Wish::Confirmed(round));

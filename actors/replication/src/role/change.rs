@@ -8,7 +8,7 @@ use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_node::registry::tracking_mode::TrackingFlags;
-use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
+use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, GroupDurability, HostPort};
 use simurgh_store::configuration::Configuration;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::Demoted;
@@ -94,15 +94,26 @@ fn must_stay(client: &ClientShared) -> bool {
 /// Cluster clients follow `-MOVED`, so most may stay. Those must go that may wait for a quorum which never comes, and those
 /// that would miss messages without noticing.
 fn close_clients_in_doubt(role: &RoleHandles) {
-    let has_open_replies =
-        role.log.head().file_position > role.log.kept(Promise::Quorum) || role.log.progress().has_open_round;
+    let status = role.log.status();
+    let is_open =
+        |promise| role.log.head().file_position > role.log.kept(promise) || role.log.progress().has_open_round;
+    let (is_quorum_open, is_replication_open) = (is_open(Promise::Quorum), is_open(Promise::Replicated));
     for client in role.clients.all().iter().filter(|client| !must_stay(client)) {
-        let wants_quorum = role.log.status().has_promised_quorum || client.has_chosen_quorum.load(Relaxed);
+        let has_chosen_quorum = client.has_chosen_quorum.load(Relaxed);
+        let has_open_reply = if has_chosen_quorum || status.has_promised_quorum {
+            is_quorum_open
+        } else {
+            status.has_promised_replication && is_replication_open
+        };
+        let may_wait = has_open_reply
+            || match if has_chosen_quorum { GroupDurability::Quorum } else { status.durability } {
+                GroupDurability::Quorum => client.waits_in_command(),
+                // A blocked client is redirected, as in Redis.
+                GroupDurability::Replicated => client.waits_in_command() && !client.is_blocked.load(Relaxed),
+                GroupDurability::Async => status.has_promised_quorum && client.waits_in_command(),
+            };
         let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
-        if is_observer
-            || client.is_replica.load(Relaxed)
-            || (wants_quorum && (has_open_replies || client.waits_in_command()))
-        {
+        if is_observer || client.is_replica.load(Relaxed) || may_wait {
             client.kill();
         }
     }

@@ -155,7 +155,7 @@ fn stop_writing(role: &RoleHandles, held: &AllShards<'_>, event: RoleEvent, clai
 
 /// Refuses reads if the copy has uncommitted writes, because they would wait until there is a primary again.
 pub(crate) fn doubt_open_writes(log: &Log) {
-    if log.head().file_position > log.kept(Promise::Quorum) {
+    if log.head().file_position > log.kept(Promise::Replicated) {
         log.tell(LogEvent::CopyDoubted);
     }
 }

@@ -2,6 +2,7 @@
 
 use super::change::close_all_clients;
 use super::handles::RoleHandles;
+use simurgh_cluster::group::FailoverRules;
 use simurgh_kernel::time;
 use simurgh_script_registry::running::ScriptKind;
 use simurgh_store::control::pause::WriteFence;
@@ -16,7 +17,7 @@ pub(crate) async fn hold_for_group(role: &RoleHandles) -> AllShards<'_> {
     let mut has_closed = false;
     let timeout_ms = role.configuration.current().config.group_timeout_ms;
     // The script that has cost this node its role must not be answered if it ends now.
-    let is_overdue = role.scripting.running.is_busy() && !role.log.status().waits_for_quorum;
+    let is_overdue = role.scripting.running.is_busy() && !role.log.status().durability.waits_for_members();
     let mut patience_ms = if is_overdue { 0 } else { timeout_ms };
     loop {
         let patience = Duration::from_millis(std::mem::replace(&mut patience_ms, timeout_ms));
@@ -31,6 +32,12 @@ pub(crate) async fn hold_for_group(role: &RoleHandles) -> AllShards<'_> {
         let Some(view) = role.group.view().filter(|view| Some(view.epoch) != own_epoch) else { continue };
         if led.is_some() {
             role.state.note_applying(Some(role.replication.epoch()));
+        }
+        // Such a group changes its members whenever one is slow, and no election waits for this node.
+        let keeps_role = view.primary().is_some_and(|primary| (primary.id == view.own_id) == led.is_some());
+        let rules = FailoverRules::of(&role.configuration.current().config);
+        if keeps_role && rules.is_replicated && role.scripting.running.longest_ms() < rules.script_ms(false) {
+            continue;
         }
         for kind in [ScriptKind::Eval, ScriptKind::Function] {
             if role.scripting.running.kill(kind).is_ok() {

@@ -1,6 +1,7 @@
 //! The [`Store`] and its files: snapshots, rewrites, a storage engine, loading and recovery.
 
 mod append_only;
+pub mod boot_marks;
 pub mod cut_note;
 mod data_folder;
 pub mod engine;

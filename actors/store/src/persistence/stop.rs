@@ -96,11 +96,11 @@ impl Store {
         stops
     }
 
-    /// An asynchronous primary takes no further write, because its replicas may be cut off and take over later. Returns false after
+    /// A primary without a quorum takes no further write, so that its replicas can take over later. Returns false after
     /// SHUTDOWN ABORT.
     async fn fence_before_handover(&self, pace: StopPace) -> bool {
         let live = self.configuration.current();
-        if !FailoverRules::of(&live.config).is_asynchronous || !self.log.progress().leads_others {
+        if !FailoverRules::of(&live.config).is_patient() || !self.log.progress().leads_others {
             return true;
         }
         let wait = self.shutdown.drain.join(live.config.replication.shutdown_seconds);

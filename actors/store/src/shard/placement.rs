@@ -1,7 +1,6 @@
 //! Placement: the slot and shard of a key, and the shards that a request needs.
 
-use simurgh_log::has_unsure_keys;
-use simurgh_protocol::command::{Command, CommandSpec, CommandTraits, KeyRange, ShardNeed, each_key};
+use simurgh_protocol::command::{Command, CommandSpec, CommandTraits, KeyRange, ShardNeed, each_key, has_unsure_keys};
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::{Key, Layout, scan};
 

@@ -66,11 +66,11 @@ pub(super) async fn primary(server: &HttpServer) -> HttpResponse {
     readiness(server, Traffic::Reads)
 }
 
-/// An asynchronous primary serves on beside silent replicas, which answer no round.
+/// A primary without a quorum serves on beside silent replicas, which answer no round.
 fn is_confirmed_by_voters(node: &Node) -> bool {
     let pause = node.store().pause();
     pause.check_lease();
-    FailoverRules::of(&node.configuration().current().config).is_asynchronous
+    FailoverRules::of(&node.configuration().current().config).is_patient()
         && !pause.has_fence(WriteFence::Unconfirmed)
         && node.group().view().is_some_and(|view| view.hears_majority())
 }

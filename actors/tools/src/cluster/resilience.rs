@@ -9,6 +9,7 @@ use crate::remote::text_of;
 use crate::reply_fields::{field, items_of};
 use anyhow::{Result, ensure};
 use simurgh_cluster::group::{GroupShape, majority_of};
+use simurgh_protocol::config::GroupDurability;
 use simurgh_protocol::resp::decode::Value;
 use std::collections::BTreeSet;
 
@@ -53,7 +54,7 @@ impl PlacedNode {
 pub struct Layout {
     /// The nodes of each group, and whether it has slots.
     groups: Vec<(Vec<PlacedNode>, bool)>,
-    waits_for_quorum: bool,
+    durability: GroupDurability,
 }
 
 impl Layout {
@@ -66,7 +67,7 @@ impl Layout {
         let asked = async {
             let mut server = access.connect(access.entry()).await?;
             let info = server.info().await?;
-            let waits_for_quorum = info.text("group_durability") == "quorum";
+            let durability = GroupDurability::named(info.text("group_durability")).unwrap_or_default();
             let listing = NodeListing::read(&mut server).await?;
             let overview = server.ask(&["CLUSTER", "OVERVIEW"]).await?;
             let group = |group: &Value| {
@@ -74,7 +75,7 @@ impl Layout {
                     items_of(field(group, "nodes")).iter().map(|node| PlacedNode::parse(node, &listing, survey));
                 (nodes.collect(), number_of(field(group, "slot_count")) > Some(0))
             };
-            Ok(Self { groups: items_of(field(&overview, "groups")).iter().map(group).collect(), waits_for_quorum })
+            Ok(Self { groups: items_of(field(&overview, "groups")).iter().map(group).collect(), durability })
         };
         promptly(access.entry(), asked).await
     }
@@ -98,7 +99,8 @@ impl Layout {
         let shape_under = |primary: &PlacedNode| GroupShape {
             data_nodes,
             cluster_nodes: self.nodes().count(),
-            is_asynchronous: !self.waits_for_quorum,
+            is_asynchronous: self.durability == GroupDurability::Async,
+            is_replicated: self.durability == GroupDurability::Replicated,
             needs_replica: primary.replicas_min > 0,
         };
         let members_under = |primary: &PlacedNode| {
@@ -111,7 +113,7 @@ impl Layout {
             left.len() >= majority_of(members_under(primary)) || (shape_under(primary).may_go_alone() && has_majority)
         };
         if let Some(primary) = left.iter().find(|node| node.is_primary) {
-            let stays_alone = !self.waits_for_quorum && voters - voters_left < majority_of(voters);
+            let stays_alone = self.durability == GroupDurability::Async && voters - voters_left < majority_of(voters);
             return has_replicas(primary) && (commits(primary) || stays_alone);
         }
         let has_all_writes = |former: &PlacedNode| {
@@ -179,7 +181,8 @@ mod tests {
             };
             (word.chars().enumerate().map(node).collect(), true)
         };
-        Layout { groups: text.split(' ').enumerate().map(group).collect(), waits_for_quorum }.verdicts().join(" ")
+        let durability = if waits_for_quorum { GroupDurability::Quorum } else { GroupDurability::Async };
+        Layout { groups: text.split(' ').enumerate().map(group).collect(), durability }.verdicts().join(" ")
     }
 
     #[test]

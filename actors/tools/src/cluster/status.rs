@@ -8,6 +8,7 @@ use super::resilience::Layout;
 use super::survey::{Survey, SurveyedGroup, SurveyedNode};
 use crate::group::access::GroupAccess;
 use anyhow::Result;
+use simurgh_protocol::config::GroupDurability;
 use std::io::Write;
 
 const HEADINGS: [&str; 9] = ["NODE", "ADDRESS", "ROLE", "HEALTH", "KEYS", "MEMORY", "OPS/S", "SLOTS", "RANGES"];
@@ -42,15 +43,21 @@ pub async fn status(access: &GroupAccess, out: &mut dyn Write) -> Result<bool> {
 
 /// The default differs between one group and several, so a cluster that has grown may have both.
 fn mixed_durability(survey: &Survey) -> Option<String> {
-    let with = |mode| {
+    let with = |mode: &'static str| {
         survey
             .nodes()
             .filter(move |node| node.answer().is_ok_and(|report| report.info.text("group_durability") == mode))
     };
-    let weaker: Vec<_> = with("async").map(SurveyedNode::name).collect();
-    (with("quorum").next().is_some() && !weaker.is_empty()).then(|| {
+    let modes =
+        [GroupDurability::Async, GroupDurability::Replicated, GroupDurability::Quorum].map(GroupDurability::name);
+    let mut used: Vec<_> = modes.into_iter().filter(|mode| with(mode).next().is_some()).collect();
+    let strongest = used.pop()?;
+    let describe =
+        |mode: &'static str| format!("{mode} on {}", with(mode).map(SurveyedNode::name).collect::<Vec<_>>().join(", "));
+    let weaker: Vec<_> = used.into_iter().map(describe).collect();
+    (!weaker.is_empty()).then(|| {
         format!(
-            "note: group-durability is async on {}, and quorum on the other nodes. Set the same value on all",
+            "note: group-durability is {}, and {strongest} on the other nodes. Set the same value on all",
             weaker.join(", ")
         )
     })

@@ -65,6 +65,9 @@ impl GroupController {
                 has_slow_saves: has_slow_saves(&self.local),
                 safety: Some(data.safety),
                 has_lost_writes: self.local.run.has_lost_writes(),
+                unsure_epoch: self.local.run.unsure_epoch(),
+                // Only an election asks, and each change of a beacon is sent at once.
+                has_open_grant: data.has_open_grant && promise.is_some(),
                 is_cache: data.is_cache,
                 is_idle: self.local.is_idle(),
                 former_id: self.local.membership.former_id(),

@@ -10,6 +10,7 @@ use crate::group::map::{Reign, majority_of};
 use crate::group::message::Message;
 use crate::group::names::{LogEnd, LogPlace, Members, NodeAddress, NodeId};
 use crate::group::peers::Peer;
+use simurgh_protocol::config::GroupDurability;
 
 /// A switchover on the primary.
 #[derive(Clone, Copy, Debug)]
@@ -208,8 +209,8 @@ fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -
     if local.now_ms < handover.until_ms {
         return (handover.is_ready || is_successor_fit).then_some(handover);
     }
-    // A switchover keeps asynchronous writes too, so there it waits until the script is a hindrance.
-    let cannot_finish = (local.data.has_long_script && local.data.safety.waits_for_quorum)
+    // Without a quorum, a switchover waits until the script is a hindrance.
+    let cannot_finish = (local.data.has_long_script && local.data.safety.durability == GroupDurability::Quorum)
         || fitness.hindrance().is_some_and(|it| it.is_stuck() || it == Hindrance::LogFails);
     (cannot_finish && is_successor_fit && !handover.is_ready).then(|| Handover {
         is_ready: true,

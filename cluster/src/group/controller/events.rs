@@ -33,6 +33,8 @@ pub struct GroupSettings {
     pub is_arbiter: bool,
     /// The timeouts.
     pub rules: FailoverRules,
+    /// The node timeout that this node would have with `group-durability async`.
+    pub asynchronous_failover_ms: u64,
     /// `cluster-enabled`.
     pub is_cluster: bool,
     /// The node is meant for a cluster of several groups.
@@ -51,6 +53,8 @@ pub struct GroupSettings {
     pub versions: VersionRange,
     /// What Redis or Valkey has left in the folder, if the node has never been part of a group.
     pub nodes_file: Option<NodesFile>,
+    /// Since the node has last acknowledged without a sync, its machine has restarted or a sync has failed.
+    pub may_lack_unsynced: bool,
     /// Drawn at the start. If this node makes its group's secret, it does so from these bytes.
     pub secret_seed: SecretKey,
 }
@@ -68,6 +72,8 @@ pub struct DataStatus {
     pub is_idle: bool,
     /// On a primary: a client or a task waits for a commit, or the epoch for its first.
     pub is_commit_awaited: bool,
+    /// A primary may still read by a lease that this node has granted.
+    pub has_open_grant: bool,
     /// On a member.
     pub link: Option<LinkReport>,
     /// On a primary: its epoch, and the committed offset.

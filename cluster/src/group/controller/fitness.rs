@@ -93,7 +93,9 @@ impl Fitness {
         {
             return Some(Hindrance::Unreachable);
         }
-        if is_asynchronous && !local.data.is_commit_awaited {
+        // The first request that needs a silent member ends its membership.
+        let is_at_ease = local.settings.rules.is_replicated && local.is_idle() && local.shape().may_go_alone();
+        if is_at_ease || (is_asynchronous && !local.data.is_commit_awaited) {
             return None;
         }
         let needed = local.copies_needed(members.len()) - 1;

@@ -16,6 +16,7 @@ use crate::group::planner::first_voters;
 use crate::group::versions::ProtocolVersion;
 use bytes::Bytes;
 use simurgh_protocol::SlotSet;
+use simurgh_protocol::config::GroupDurability;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many addresses a node without `group-peers` keeps, to find its cluster again.
@@ -108,7 +109,7 @@ impl GroupController {
             let listed: Vec<_> = listed.filter_map(|node| nodes.remove_entry(&node)).collect();
             let groups = self.local.settings.groups_wanted;
             let mut map = ClusterMap::of_founders(id, &listed, holders.first().copied(), groups)?;
-            let wants_quorum = |node| peer_of(node).beacon.condition.safety.is_some_and(|it| it.waits_for_quorum);
+            let wants_quorum = |node| peer_of(node).beacon.durability() == Some(GroupDurability::Quorum);
             map.waits_for_quorum = founders.iter().all(wants_quorum);
             let what = if map.groups.len() > 1 { "cluster" } else { "group" };
             self.outbox.inform(format!("A new {what} of {} nodes is formed", founders.len()));
@@ -195,6 +196,7 @@ impl GroupController {
     /// This id has never voted or acknowledged in that cluster, so it needs no vetting.
     pub(super) fn enter(&mut self, applied: AppliedState) {
         self.local.run.note_vetted();
+        self.local.run.set_unsure_epoch(None);
         self.admission = Admission::default();
         self.duties.forget_epochs();
         if let Some(file) = self.local.membership.enter(applied) {
@@ -241,6 +243,7 @@ impl GroupController {
             self.local.settings.peers = known;
         }
         self.local.run.trust_copy();
+        self.local.run.set_unsure_epoch(None);
         self.local.begin_life();
         self.local.peers.memories.clear();
         self.duties.forget_epochs();

@@ -77,7 +77,8 @@ impl LocalNode {
 
     /// Whether its directives forbid this node to take over without an operator's order.
     pub fn is_barred(&self) -> bool {
-        self.settings.refuses_failover || (self.settings.rules.is_asynchronous && self.data.priority == 0)
+        self.settings.refuses_failover
+            || (self.settings.rules.is_patient() && self.keeps_ids() && self.data.priority == 0)
     }
 
     pub fn refuses_failover(&self) -> bool {
@@ -95,6 +96,7 @@ impl LocalNode {
             data_nodes: self.data_nodes().len(),
             cluster_nodes: self.map().map_or(0, |map| map.nodes.len()),
             is_asynchronous: self.settings.rules.is_asynchronous,
+            is_replicated: self.settings.rules.is_replicated,
             needs_replica: self.data.safety.replicas_min > 0,
         }
     }
@@ -172,7 +174,7 @@ impl LocalNode {
 
     /// Whether the group may keep a member that has stopped, because that member lacks nothing and nobody waits for it.
     pub fn is_idle(&self) -> bool {
-        self.settings.rules.is_asynchronous && self.keeps_ids() && self.data.is_idle
+        self.settings.rules.is_patient() && self.keeps_ids() && self.data.is_idle
     }
 
     /// Data from before the group ranks above no data, and below every epoch.

@@ -46,7 +46,15 @@ impl Planning {
         };
         let age_ms = |since_ms: u64| local.now_ms - since_ms.max(local.peers.watching_since_ms);
         let overheard = overheard(local);
-        let failed = silent_for(local.settings.rules.failover_ms);
+        let leads_alone = |node: &NodeId| local.peers.heard.get(node).is_some_and(|peer| peer.beacon.may_lead_alone);
+        let asynchronous: Members = nodes().filter(leads_alone).collect();
+        // The failover of such a primary may lose writes, so it gets its own patience, whatever mode this leader has.
+        let mut failed = silent_for(local.settings.rules.failover_ms);
+        failed.retain(|node| {
+            !asynchronous.contains(node)
+                || has_stopped(node)
+                || is_silent_alone(local, *node, local.settings.asynchronous_failover_ms)
+        });
         self.failed_ms.extend(failed.iter().map(|node| (*node, local.now_ms)));
         self.failed_ms.retain(|_, failed_ms| *failed_ms + timeout_ms > local.now_ms);
         let mut planner = Planner {
@@ -61,6 +69,7 @@ impl Planning {
                 .filter(|node| local.relocation.is_left_behind(&applied.map.nodes[node].address))
                 .collect(),
             overheard,
+            asynchronous,
             stopped: nodes().filter(has_stopped).collect(),
             in_step: nodes().filter(|node| raft.has_caught_up(*node)).collect(),
             is_leaving,
@@ -70,7 +79,7 @@ impl Planning {
             rules: local.settings.rules,
             epoch_ages_ms: self.epochs_seen.iter().map(|(id, (_, since_ms))| (*id, age_ms(*since_ms))).collect(),
         };
-        planner.spare_overheard(|node| local.peers.heard.get(&node).is_some_and(|peer| peer.beacon.may_lead_alone));
+        planner.spare_overheard();
         planner.decide()
     }
 }

@@ -91,10 +91,10 @@ impl Routes {
     }
 }
 
-/// Redis closes all slots once a majority of its primaries has found a failure, and one that is busy with a script finds none. An
-/// asynchronous cluster closes its sound slots no sooner.
+/// Redis closes all slots once a majority of its primaries has found a failure, and one that is busy with a script finds none. A
+/// cluster without a quorum closes its sound slots no sooner.
 fn do_scripts_delay_verdict(local: &LocalNode) -> bool {
-    let Some(map) = local.map().filter(|_| local.settings.rules.is_asynchronous) else { return false };
+    let Some(map) = local.map().filter(|_| local.settings.rules.is_patient()) else { return false };
     let owners = map.groups.values().filter(|group| !group.slots.is_empty());
     let primaries: Vec<NodeId> = owners.filter_map(GroupRecord::shown_primary).collect();
     let alive = || primaries.iter().copied().filter(|node| !local.is_down(*node));

@@ -18,6 +18,8 @@ pub(super) struct Run {
     has_been_in_step: bool,
     /// The node's copy may lack writes that it has acknowledged under its present id.
     has_lost_writes: bool,
+    /// The copy may lack what the node has acknowledged without a sync, in this epoch or an earlier one.
+    unsure_epoch: Option<u64>,
 }
 
 impl Run {
@@ -55,6 +57,14 @@ impl Run {
 
     pub fn has_lost_writes(&self) -> bool {
         self.has_lost_writes
+    }
+
+    pub fn unsure_epoch(&self) -> Option<u64> {
+        self.unsure_epoch
+    }
+
+    pub fn set_unsure_epoch(&mut self, epoch: Option<u64>) {
+        self.unsure_epoch = epoch;
     }
 
     pub fn begin_life(&mut self, life: u64, end: LogEnd) {

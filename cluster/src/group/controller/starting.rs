@@ -5,9 +5,13 @@
 //!
 //! A node that has lost writes takes a new id. In a sharded cluster it keeps its id and its vote instead, and says that its copy does
 //! not count. Otherwise a restart of a cache, or of all nodes from a backup, would cost the cluster its majority.
+//!
+//! A node that may have lost only what it had not synced is *unsure*. It still vouches for commits. For the rest it vouches again once
+//! it has synced the start of a later epoch, because that follows all that its lost acknowledgements could have counted for.
 
 use super::routes::Routes;
 use super::{Duty, GroupController};
+use crate::group::map::GroupRecord;
 use crate::group::names::LogEnd;
 use crate::group::saved::SavedState;
 
@@ -22,6 +26,9 @@ impl GroupController {
         self.local.check_relocation();
         if !is_in_group || self.local.membership.is_removed() {
             return;
+        }
+        if self.local.settings.may_lack_unsynced && self.local.version_in_force().has_replicated() {
+            self.local.run.set_unsure_epoch(self.local.membership.record().map(GroupRecord::epoch));
         }
         if self.local.membership.raft().is_none() {
             self.take_new_id("its saved state contradicts itself");
@@ -71,10 +78,13 @@ impl GroupController {
 
     /// The copy counts again once it is part of the present epoch, and has all that it had.
     pub(super) fn review_own_copy(&mut self) {
+        let end = self.local.synced_end();
+        if !self.local.run.is_loading() && self.local.run.unsure_epoch().is_some_and(|epoch| epoch < end.epoch) {
+            self.local.run.set_unsure_epoch(None);
+        }
         if !self.local.run.has_lost_writes() {
             return;
         }
-        let end = self.local.synced_end();
         let is_in_step = match self.duties.duty(&self.local) {
             Duty::Lead { epoch, .. } => end.epoch == epoch,
             Duty::Follow { epoch, .. } => end.epoch == epoch && self.local.data.link.is_some_and(|link| link.is_up),

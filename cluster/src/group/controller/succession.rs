@@ -38,7 +38,8 @@ impl GroupController {
                 && local.map().and_then(|map| map.nodes.get(node)).is_some_and(|it| !it.announced.refuses_failover)
         };
         let has_heir = || matches!(self.duties.duty(local), Duty::Lead { members, .. } if members.iter().any(is_heir));
-        local.run.is_stopping() && !(local.is_idle() && local.has_majority() && has_heir())
+        local.run.is_stopping()
+            && !(local.settings.rules.is_asynchronous && local.is_idle() && local.has_majority() && has_heir())
     }
 
     /// For how long a primary that has stood still holds its writes back while its members do not answer. An asynchronous one would
@@ -81,9 +82,12 @@ impl GroupController {
         let may_succeed = !self.local.settings.is_arbiter
             && self.local.has_majority()
             && name.is_none_or(|name| self.local.membership.identity().name.as_deref() == Some(name));
-        // Without a handover, only writes that have waited for a quorum are sure to be kept.
+        // Without a handover, only writes that have waited for the members are sure to be kept.
         let safety = self.local.peers.heard.get(&primary).and_then(|peer| peer.beacon.condition.safety);
-        if self.local.is_down(primary) && may_succeed && safety.is_some_and(|safety| safety.waits_for_quorum) {
+        if self.local.is_down(primary)
+            && may_succeed
+            && safety.is_some_and(|safety| safety.durability.waits_for_members())
+        {
             let changes = vec![MapChange::RequireEpoch(epoch), MapChange::Elect { accepts_loss: false }];
             self.requests.queue(&self.local, &mut self.outbox, ticket, changes);
             return Ok(());

@@ -27,6 +27,7 @@ impl GroupController {
             state: if self.local.membership.is_removed() { GroupState::Removed } else { GroupState::Joining },
             may_have_last_copy: self.local.membership.may_have_last_copy(false),
             has_lost_writes: self.local.run.has_lost_writes(),
+            is_unsure: self.local.run.unsure_epoch().is_some(),
             is_sharded: self.local.settings.is_sharded,
             overheard: overheard(&self.local),
             last_place: self.local.membership.last_place(),
@@ -81,7 +82,7 @@ impl GroupController {
             && applied.voters.iter().all(|node| applied.map.nodes.contains_key(node))
             && applied.voters.len() >= applied.map.nodes.len().min(VOTERS_USUAL);
         let is_whole = |node: &NodeView| {
-            let is_fit = node.hindrance.is_none() && !node.has_lost_writes;
+            let is_fit = node.hindrance.is_none() && !node.has_lost_writes && !node.is_unsure;
             node.health == NodeHealth::Online && node.role != NodeRole::Joining && is_fit
         };
         view.state = match committed {
@@ -138,6 +139,7 @@ fn survey(
         lag_bytes: committed.filter(|_| has_lag).map_or(0, |end| end.offset.saturating_sub(synced.offset)),
         hindrance: alive.get(&id).and_then(|peer| peer.beacon.hindrance()),
         has_lost_writes: last.is_some_and(|peer| peer.beacon.condition.has_lost_writes),
+        is_unsure: last.is_some_and(|peer| peer.beacon.condition.unsure_epoch.is_some()),
         safety: last.and_then(|peer| peer.beacon.condition.safety),
         run: last.map(|peer| peer.run),
         newest_version: last.map(|peer| peer.newest_version),

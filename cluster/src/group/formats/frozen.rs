@@ -4,6 +4,7 @@ use crate::group::map::SecretKey;
 use crate::group::names::{GroupId, NodeId};
 use crate::group::versions::ProtocolVersion;
 use bytes::Bytes;
+use simurgh_protocol::config::GroupDurability;
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,9 +149,15 @@ leaves! {
     NodeId => u64, |id| id.0, |id| Some(NodeId(id));
     GroupId => u64, |id| id.0, |id| Some(GroupId(id));
     ProtocolVersion => u8, |version| version.0, |number| Some(ProtocolVersion(number));
+    GroupDurability => bool, |mode| *mode == GroupDurability::Quorum, |is_quorum| Some(quorum_or_async(is_quorum));
     SecretKey => [u8; 32], |key| key.0, |bytes| Some(SecretKey(bytes));
     HashSlot => u16, |slot| slot.index() as u16, HashSlot::new;
     SlotSet => Vec<u16>, |slots| bounds_of(slots), |bounds| bounds.try_into().ok();
+}
+
+/// Version 6 knows only these two. A node with `replicated` speaks it only while it is alone.
+fn quorum_or_async(is_quorum: bool) -> GroupDurability {
+    if is_quorum { GroupDurability::Quorum } else { GroupDurability::Async }
 }
 
 fn bounds_of(slots: &SlotSet) -> Vec<u16> {

@@ -35,6 +35,7 @@ mod working {
     pub(super) use crate::group::node_entry::{Announced, NodeEntry};
     pub(super) use crate::group::peers::Memory;
     pub(super) use crate::group::saved::{EndedGroup, Identity, SavedState};
+    pub(super) use simurgh_protocol::config::GroupDurability;
 
     pub(super) type OpenSlot = crate::ownership::OpenSlot<crate::group::names::GroupId>;
 }

@@ -144,6 +144,9 @@ frozen! {
         is_idle: bool,
         former_id: Option<NodeId>,
         weight: Option<ClusterWeight>,
+    } omits {
+        unsure_epoch: None,
+        has_open_grant: false,
     };
 
     struct ClusterWeight {
@@ -163,7 +166,7 @@ frozen! {
     };
 
     struct SafetySettings {
-        waits_for_quorum: bool,
+        durability: bool,
         memory_bytes_max: u64,
         may_evict: bool,
         replicas_min: u64,

@@ -1,13 +1,14 @@
-//! Version 7 of the protocol, with version 6 of the state file. It adds the secret that a group makes, with its entry.
+//! Version 7 of the protocol, with version 6 of the state file. It adds the secret that a group makes, with its entry, and
+//! what a beacon tells for `group-durability replicated`.
 //!
 //! This file has the types that differ from version 6, and the types that contain them.
 
 use super::frozen::{Freeze, Thaw, frozen, retired};
 use super::version3::{
-    Arrival, Expulsion, GroupId, LogEnd, Members, Memory, NodeAddress, NodeEntry, NodeId, Pairs, RaftKind,
-    RequestNumber, RequestOutcome, SharedTexts, VoterChange,
+    Applicant, Arrival, Expulsion, GroupId, LinkReport, LogEnd, Members, Memory, NodeAddress, NodeEntry, NodeId,
+    NodeLoad, Pairs, RaftKind, RequestNumber, RequestOutcome, SharedTexts, VoterChange,
 };
-use super::version4::{Beacon, Migration};
+use super::version4::{ClusterWeight, Hindrance, Migration};
 use super::version5::{Identity, MapChange, SharedCatalog};
 use super::version6::GroupRecord;
 use super::working;
@@ -35,6 +36,63 @@ frozen! {
         Shortfall { run: u64, had: LogEnd },
         Introduction(addresses: Vec<NodeAddress>),
         FinishUpgrade,
+    };
+
+    struct Beacon {
+        node: NodeEntry,
+        service: String,
+        group: Option<GroupId>,
+        cluster_nodes: u64,
+        priority: u64,
+        life: u64,
+        end_at_start: LogEnd,
+        version: u64,
+        synced: LogEnd,
+        is_vetted: bool,
+        trusted_runs: Vec<u64>,
+        map_index: u64,
+        leader: Option<NodeAddress>,
+        applicant: Option<Applicant>,
+        promise: Option<(u64, LogEnd)>,
+        link: Option<LinkReport>,
+        committed: Option<LogEnd>,
+        resignation: Option<(u64, Option<NodeId>)>,
+        needs_replica: bool,
+        may_lead_alone: bool,
+        refuses_failover: bool,
+        is_disk_failing: bool,
+        is_stopping: bool,
+        load: NodeLoad,
+        condition: Condition,
+        unheard: Option<Members>,
+    };
+
+    struct Condition {
+        hindrance: Option<Hindrance>,
+        is_applying: bool,
+        is_saving: bool,
+        has_slow_saves: bool,
+        safety: Option<SafetySettings>,
+        has_lost_writes: bool,
+        is_cache: bool,
+        is_idle: bool,
+        former_id: Option<NodeId>,
+        weight: Option<ClusterWeight>,
+        unsure_epoch: Option<u64>,
+        has_open_grant: bool,
+    };
+
+    struct SafetySettings {
+        durability: GroupDurability,
+        memory_bytes_max: u64,
+        may_evict: bool,
+        replicas_min: u64,
+    };
+
+    enum GroupDurability {
+        Async,
+        Replicated,
+        Quorum,
     };
 
     struct RaftMessage {

@@ -1,6 +1,7 @@
 //! What the leader decides differently in an asynchronous cluster, where a primary has writes that no commit covers.
 
 use super::reigns::ReignPlanner;
+use super::replicated::is_replicated;
 use crate::group::condition::{Hindrance, stall_ms};
 use crate::group::map::Reign;
 use crate::group::message::Beacon;
@@ -18,10 +19,12 @@ impl ReignPlanner<'_> {
         beacons.peek().is_some() && beacons.all(|beacon| beacon.may_lead_alone)
     }
 
-    /// The same, but a group that is silent counts as the leader's own does.
+    /// The same, but the primary's last word is enough, and a group that is silent counts as the leader's own does.
     pub(super) fn has_asynchronous_rules(&self) -> bool {
         let is_silent = || self.group.nodes.iter().all(|node| self.beacon(*node).is_none());
-        self.is_asynchronous() || (self.planner.rules.is_asynchronous && is_silent())
+        let has_such_primary =
+            self.group.reign.as_ref().is_some_and(|it| self.planner.asynchronous.contains(&it.primary));
+        self.is_asynchronous() || has_such_primary || (self.planner.rules.is_asynchronous && is_silent())
     }
 
     /// Whether a replica could replace a silent primary now. An election that stayed open would go to the first node that returns.
@@ -43,7 +46,8 @@ impl ReignPlanner<'_> {
     /// Whether one promise at or before `end` stands for all, because the last reign could commit nothing without its node.
     pub(super) fn is_vouched_for(&self, end: LogEnd, promises: &BTreeMap<NodeId, LogEnd>) -> bool {
         let Some(reign) = self.group.reign.as_ref().filter(|reign| reign.is_unanimous) else { return false };
-        let whole = reign.members.iter().filter(|node| !self.has_lost_writes(**node));
+        let whole =
+            reign.members.iter().filter(|node| !self.has_lost_writes(**node) && self.unsure_epoch(**node).is_none());
         whole.filter_map(|node| promises.get(node)).any(|own| own.epoch == reign.epoch && *own <= end)
     }
 
@@ -65,6 +69,8 @@ impl ReignPlanner<'_> {
     pub(super) fn patience_with_members(&self, primary: NodeId) -> (&Members, u64) {
         let (planner, rules) = (self.planner, self.planner.rules);
         match self.beacon(primary).filter(|beacon| beacon.may_lead_alone) {
+            // A long node timeout is meant for the primary. It must not let a slow replica stop all writes.
+            None if self.beacon(primary).is_some_and(is_replicated) => (&planner.lost, rules.stalled_ms_max()),
             None => (&planner.lost, rules.give_up_ms()),
             Some(beacon) if beacon.hindrance().is_some_and(Hindrance::concerns_members) => {
                 let mut links = self.group.nodes.iter().filter_map(|node| self.beacon(*node)?.link);

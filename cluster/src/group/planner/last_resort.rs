@@ -1,4 +1,4 @@
-//! The election in a group of an asynchronous cluster that has no complete copy left. Redis would serve whatever it has found.
+//! The election in a group that has no complete copy left, in a cluster that waits for no quorum. Redis would serve whatever it has found.
 //!
 //! The writes are lost by then, so this gives up none. It waits for every node that may have more.
 
@@ -10,7 +10,7 @@ impl ReignPlanner<'_> {
     /// Chooses the best copy, once no better one can turn up.
     pub(super) fn appoint_best_left(&self, election: Election) -> Option<MapEntry> {
         let (group, data_nodes) = (self.group, self.data_nodes());
-        let reign = group.reign.as_ref().filter(|_| self.is_asynchronous())?;
+        let reign = group.reign.as_ref().filter(|_| self.is_patient())?;
         let promises = self.promises(&data_nodes, election);
         let (&primary, &end) = promises.iter().max_by_key(|(node, end)| (**end, **node == reign.primary))?;
         let mut absent = data_nodes.iter().filter(|node| !promises.contains_key(node));
@@ -31,7 +31,7 @@ impl ReignPlanner<'_> {
         };
         let has_loss = counted.any(|node| is_replaced(node) || has_lost_writes(node));
         let run = self.planner.alive[&primary].run;
-        (is_due && has_loss).then(|| MapEntry::Appoint {
+        (is_due && has_loss && !self.may_hold_lease(&promises)).then(|| MapEntry::Appoint {
             epoch: election.epoch,
             primary,
             run,

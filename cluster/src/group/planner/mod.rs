@@ -1,11 +1,13 @@
 //! The decisions of Raft's leader. Each is a function of the map and of the nodes' beacons, so a new leader needs no hand-over.
 //!
 //! This file admits nodes, notes the durability and the secret, and raises the version. `reigns` chooses each group's primary and members. `asynchronous`
-//! has what differs in an asynchronous cluster, and `last_resort` chooses a primary where no complete copy is left. `voters` chooses Raft's own nodes.
+//! has what differs in an asynchronous cluster, and `replicated` what that mode adds. `last_resort` chooses a primary where no complete copy
+//! is left. `voters` chooses Raft's own nodes.
 
 mod asynchronous;
 mod last_resort;
 mod reigns;
+mod replicated;
 mod voters;
 
 pub(super) use voters::{VOTERS_USUAL, first_voters};
@@ -19,6 +21,7 @@ use super::peers::Peer;
 use super::rules::FailoverRules;
 use super::versions::{ProtocolVersion, VersionRange};
 use reigns::ReignPlanner;
+use simurgh_protocol::config::GroupDurability;
 use std::collections::BTreeMap;
 
 /// What the leader does next.
@@ -46,6 +49,8 @@ pub(super) struct Planner<'a> {
     pub overheard: Members,
     /// Those of them that have stopped in order.
     pub stopped: Members,
+    /// The nodes that have last said that they lead without their members.
+    pub asynchronous: Members,
     /// The nodes that have counted as failed within the timeout. Some may be back.
     pub lately_failed: Members,
     /// The nodes whose addresses in the map may lead to the installation of which this one is a copy.
@@ -88,11 +93,12 @@ impl Planner<'_> {
             .or_else(|| self.leave_to_replica())
     }
 
-    /// A node has not failed if only this leader cannot hear it. Another leader will judge it, or else it stays if it `leads_alone`,
+    /// A node has not failed if only this leader cannot hear it. Another leader will judge it, or else it stays if it leads alone,
     /// because its writes would be lost.
-    pub fn spare_overheard(&mut self, leads_alone: impl Fn(NodeId) -> bool) {
+    pub fn spare_overheard(&mut self) {
         let has_other_judge = self.better_listener().is_some();
-        self.failed.retain(|node| !(self.overheard.contains(node) && (has_other_judge || leads_alone(*node))));
+        self.failed
+            .retain(|node| !(self.overheard.contains(node) && (has_other_judge || self.asynchronous.contains(node))));
     }
 
     fn map(&self) -> &ClusterMap {
@@ -140,14 +146,14 @@ impl Planner<'_> {
         is_due.then_some(Decision::RaiseVersion(newest))
     }
 
-    /// A node with `group-durability auto` follows the map's quorum. So a quorum ends only once every node asks for `async`. A single
+    /// A node with `group-durability auto` follows the map's quorum. So a quorum ends only once every node asks for less. A single
     /// node may have just left another cluster, and still show the durability of that.
     fn note_durability(&self) -> Option<MapEntry> {
         let map = self.map();
         let waits_for_quorum = !map.waits_for_quorum;
         let agrees = |node: &NodeId| {
-            let safety = self.beacon(*node).and_then(|beacon| beacon.condition.safety);
-            safety.is_some_and(|safety| safety.waits_for_quorum == waits_for_quorum)
+            let durability = self.beacon(*node).and_then(Beacon::durability);
+            durability.is_some_and(|durability| (durability == GroupDurability::Quorum) == waits_for_quorum)
         };
         let is_due = map.nodes.len() > 1 && map.nodes.keys().all(agrees);
         is_due.then_some(MapEntry::NoteDurability { waits_for_quorum })

@@ -3,6 +3,7 @@
 //! Time decides only when something is tried. That no write is lost rests on [`ReignPlanner::appoint`] alone.
 
 use super::Planner;
+use super::replicated::is_replicated;
 use crate::group::condition::Hindrance;
 use crate::group::map::{Election, GroupRecord, MapEntry, Migration, Reign, copies_needed, majority_of};
 use crate::group::message::{Beacon, LinkReport};
@@ -68,13 +69,20 @@ impl ReignPlanner<'_> {
         // A log that has lost writes may still be the longest, but says nothing about what is committed.
         let covers =
             |node: &NodeId, end| promises.get(node).is_some_and(|own| *own <= end) && !self.has_lost_writes(*node);
-        // Whether the promises that end at or before `end` suffice by themselves. No committed write lies beyond it then.
+        // Whether the members that have `counted` overlap with every majority of theirs.
+        let are_enough = |members: &Members, counted: &dyn Fn(&NodeId) -> bool| {
+            let missing = members.iter().filter(|node| !counted(node)).count();
+            planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
+            missing < copies_needed(members.len(), group.are_sets_unanimous)
+        };
+        // Whether the promises that end at or before `end` suffice by themselves. No committed write lies beyond it then, and no
+        // acknowledged one that a node still has.
         let has_all_commits = |end: LogEnd| {
+            let is_sure = |node: &NodeId| covers(node, end) && self.unsure_epoch(*node).is_none();
             self.is_vouched_for(end, &promises)
                 || sets.iter().all(|members| {
-                    let missing = members.iter().filter(|node| !covers(node, end)).count();
-                    planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
-                    missing < copies_needed(members.len(), group.are_sets_unanimous)
+                    are_enough(members, &|node| covers(node, end))
+                        && (are_enough(members, &is_sure) || self.is_best_left(members, end, &promises))
                 })
         };
         // A node that is ahead of the winner must load its data again, so it is worth a short wait.
@@ -89,6 +97,7 @@ impl ReignPlanner<'_> {
         if !has_all_commits(*promises.values().max()?)
             || is_awaited(self.planner.rules.timeout_ms / share)
             || candidates.iter().any(may_have_more)
+            || self.may_hold_lease(&promises)
         {
             return None;
         }
@@ -157,6 +166,7 @@ impl ReignPlanner<'_> {
             self.beacon(node).is_some_and(|beacon| beacon.hindrance().is_none() && !beacon.condition.has_lost_writes),
             election.preferred == Some(node),
             priority != 0 && (is_former || !self.refuses_failover(node)),
+            self.has_returned(node),
             !is_former,
             Reverse(priority),
             node != self.planner.leader,
@@ -169,13 +179,15 @@ impl ReignPlanner<'_> {
         // Nobody else could win if the primary is the only member.
         let is_replaceable = if self.has_asynchronous_rules() {
             self.has_recent_replica(reign)
+        } else if self.has_replicated_rules() {
+            self.has_willing_member(reign)
         } else {
             reign.members.iter().any(|node| *node != reign.primary && !self.refuses_failover(*node))
         };
         let Some(primary) = self.beacon(reign.primary).filter(|_| !is_loading) else {
             let has_left = !self.group.nodes.contains(&reign.primary);
             let is_gone = is_loading || self.planner.failed.contains(&reign.primary) || has_left;
-            let is_replaceable = is_replaceable || (has_left && self.is_asynchronous());
+            let is_replaceable = is_replaceable || (has_left && self.is_patient());
             // A primary that has restarted may be back soon, with writes that only it has.
             let has_stopped = self.has_asynchronous_rules() && self.planner.stopped.contains(&reign.primary);
             let patience_ms =
@@ -201,7 +213,8 @@ impl ReignPlanner<'_> {
         let reached = committed.or(Some(primary.synced).filter(|end| end.epoch == reign.epoch));
         let members = self.wanted_members(reign.primary, &reign.members, reached);
         let is_unanimous = self.wants_unanimity(reign.primary);
-        if members != reign.members || (is_unanimous != reign.is_unanimous && members.len() > 1) {
+        let has_other_rule = is_unanimous != reign.is_unanimous && members.len() > 1;
+        if members != reign.members || has_other_rule || self.has_unsure_member(reign) {
             return Some(MapEntry::Reconfigure { after: reign.epoch, members, is_unanimous });
         }
         if !primary.may_lead_alone && !primary.condition.is_applying && self.is_unreachable(reign, primary) {
@@ -219,7 +232,7 @@ impl ReignPlanner<'_> {
         let has_tried = |beacon: &Beacon| beacon.link.is_some_and(|link| link.epoch == reign.epoch);
         let sound = others().filter(|beacon| has_tried(beacon) && beacon.can_copy()).count();
         // Between two nodes, nobody can tell which end of the link has failed. Dropping the member costs less.
-        let may_drop_member = self.data_nodes().len() == 2 && self.may_go_alone(reign.primary);
+        let may_drop_member = (self.data_nodes().len() == 2 || self.is_patient()) && self.may_go_alone(reign.primary);
         // A primary begins its epoch only after its saves. A successor that is slow too would begin no sooner.
         let is_starting = primary.synced.epoch < reign.epoch
             && others().chain([primary]).all(|beacon| beacon.condition.has_slow_saves);
@@ -253,6 +266,7 @@ impl ReignPlanner<'_> {
             data_nodes: self.data_nodes().len(),
             cluster_nodes: self.planner.map().nodes.len(),
             is_asynchronous: primary.may_lead_alone,
+            is_replicated: is_replicated(primary),
             needs_replica: primary.needs_replica,
         }
     }
@@ -272,8 +286,9 @@ impl ReignPlanner<'_> {
                     && committed.offset.saturating_sub(beacon.synced.offset) <= CAUGHT_UP_BYTES
             })
         };
-        // In a larger group with a quorum, silent links replace the primary.
-        let blames_member = data_nodes.len() == 2 || self.is_asynchronous();
+        // In a larger group with a quorum, silent links replace the primary. A long command silences them too.
+        let is_busy = self.beacon(primary).is_some_and(|own| is_replicated(own) && own.condition.is_applying);
+        let blames_member = (data_nodes.len() == 2 || self.is_patient()) && !is_busy;
         let silent_ms = |link: LinkReport| if blames_member { link.silent_ms } else { 0 };
         let (silent, patience_ms) = self.patience_with_members(primary);
         // The disks of a group fill together. A primary whose own is about to refuse could never begin another epoch, nor serve reads.
@@ -303,12 +318,15 @@ impl ReignPlanner<'_> {
     }
 
     /// Whether the other `members` have stopped in order, and nothing needs a commit. They stay members then, so that a cluster which is
-    /// stopped node by node can start without the node that has led last.
+    /// stopped node by node can start without the node that has led last. With `replicated` a silent member stays too, because its
+    /// copy is complete until the next write.
     fn may_await_restart(&self, primary: NodeId, members: &Members) -> bool {
         let map = self.planner.map();
+        let keeps_silent = self.group.election.is_none() && self.beacon(primary).is_some_and(is_replicated);
         let has_stopped = |node: &NodeId| {
             let is_stopping = self.beacon(*node).and_then(Beacon::hindrance) == Some(Hindrance::Stopping);
-            self.group.nodes.contains(node) && (is_stopping || self.planner.stopped.contains(node))
+            let is_silent = keeps_silent && self.planner.lost.contains(node);
+            self.group.nodes.contains(node) && (is_stopping || is_silent || self.planner.stopped.contains(node))
         };
         let is_target = |(_, migration): (u64, &Migration)| map.homes.get(&primary) == Some(&migration.to);
         self.beacon(primary).is_some_and(|beacon| beacon.condition.is_idle)

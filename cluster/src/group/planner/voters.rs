@@ -1,8 +1,9 @@
 //! Which nodes vote: five that are alive, spread over zones or else hosts, and then over groups.
 //!
-//! In an asynchronous cluster most voters are primaries where the zones allow it, so that the loss of replicas stops nothing.
+//! In a cluster without a quorum, most voters are primaries where the zones allow it, so that the loss of replicas stops nothing.
 //! With seven groups or more, the voters grow with them, because Redis outlives the loss of any minority of its primaries.
 
+use super::replicated::is_replicated;
 use super::{Decision, Planner};
 use crate::group::consensus::{AppliedState, VoterChange};
 use crate::group::map::{ClusterMap, majority_of};
@@ -78,10 +79,10 @@ impl Planner<'_> {
         change(VoterChange::AddVoter(primaries.find(replaces_replica)?))
     }
 
-    /// Whether the node is a primary with slots in an asynchronous cluster.
+    /// Whether the node is a primary with slots in a cluster that waits for no quorum.
     fn is_favoured(&self, node: NodeId) -> bool {
         let group = self.map().group_of(node).map(|(_, group)| group);
-        self.beacon(node).is_some_and(|beacon| beacon.may_lead_alone)
+        self.beacon(node).is_some_and(|beacon| beacon.may_lead_alone || is_replicated(beacon))
             && group.is_some_and(|group| !group.slots.is_empty() && group.shown_primary() == Some(node))
     }
 

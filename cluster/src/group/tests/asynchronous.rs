@@ -3,8 +3,8 @@
 use super::*;
 
 /// Node 7 is a second replica of node 0.
-fn with_two_replicas(waits_for_quorum: bool) -> TestGroup {
-    let mut cluster = TestGroup { waits_for_quorum, ..TestGroup::new(8) }.into_cluster();
+pub(super) fn with_two_replicas(durability: GroupDurability) -> TestGroup {
+    let mut cluster = TestGroup { durability, ..TestGroup::new(8) }.into_cluster();
     let follow = MapChange::Replicate(cluster.view(0).own_id);
     cluster.order_all([(7, Order::Change(vec![follow]))]);
     cluster.run(1000);
@@ -14,17 +14,17 @@ fn with_two_replicas(waits_for_quorum: bool) -> TestGroup {
 
 #[test]
 fn the_last_replica_takes_over_only_if_no_commit_could_do_without_it() {
-    for waits_for_quorum in [false, true] {
-        let mut cluster = with_two_replicas(waits_for_quorum);
+    for durability in [GroupDurability::Async, GroupDurability::Replicated, GroupDurability::Quorum] {
+        let mut cluster = with_two_replicas(durability);
         [0, 1].into_iter().for_each(|node| cluster.kill(node));
         cluster.run(6000);
-        assert_eq!(cluster.leads(7), !waits_for_quorum);
+        assert_eq!(cluster.leads(7), durability == GroupDurability::Async);
     }
 }
 
 #[test]
 fn the_last_replica_takes_over_from_an_epoch_that_it_has_not_entered() {
-    let mut cluster = with_two_replicas(false);
+    let mut cluster = with_two_replicas(GroupDurability::Async);
     cluster.deliver(1, GroupEvent::Stopping);
     cluster.kill(1);
     cluster.kill(0);
@@ -34,7 +34,7 @@ fn the_last_replica_takes_over_from_an_epoch_that_it_has_not_entered() {
 
 #[test]
 fn the_last_replica_waits_once_a_commit_may_have_done_without_it() {
-    let mut cluster = with_two_replicas(false);
+    let mut cluster = with_two_replicas(GroupDurability::Async);
     cluster.nodes[0].data.safety.replicas_min = 1;
     cluster.until("a majority commits", |it| it.view(7).acks() == 2);
     [0, 1].into_iter().for_each(|node| cluster.kill(node));
@@ -59,7 +59,7 @@ fn a_replica_that_returns_from_a_cut_waits_a_moment_for_its_primary() {
 
 #[test]
 fn a_primary_that_is_cut_off_with_one_of_two_replicas_steps_down() {
-    let mut cluster = with_two_replicas(false);
+    let mut cluster = with_two_replicas(GroupDurability::Async);
     cluster.cuts = (2..8).flat_map(|other| [[0, other], [1, other]]).collect();
     cluster.run(8000);
     assert_eq!([0, 7].map(|node| cluster.leads(node)), [false, true]);
@@ -67,7 +67,7 @@ fn a_primary_that_is_cut_off_with_one_of_two_replicas_steps_down() {
 
 #[test]
 fn a_replica_with_priority_zero_passes_its_longer_log_and_the_role_on() {
-    let mut cluster = with_two_replicas(false);
+    let mut cluster = with_two_replicas(GroupDurability::Async);
     cluster.nodes[1].data.priority = 0;
     cluster.kill(0);
     cluster.nodes[1].data.synced.as_mut().unwrap().end.offset += 1;
@@ -191,7 +191,7 @@ fn groups_and_primaries_are_spread_over_hosts() {
 /// A connection chooses the kind of order from a view, which lags behind the controller.
 #[test]
 fn a_forced_order_for_a_primary_that_has_just_lost_its_reign_joins_the_election() {
-    let mut cluster = with_two_replicas(true);
+    let mut cluster = with_two_replicas(GroupDurability::Quorum);
     let force = MapChange::Elect { accepts_loss: false };
     [0, 7].into_iter().for_each(|node| cluster.kill(node));
     assert_eq!(cluster.order(1, Order::Change(vec![force.clone()])), Ok(()));

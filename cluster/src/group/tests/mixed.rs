@@ -171,13 +171,13 @@ fn a_recovery_leaves_an_upgrade_open() {
 #[test]
 fn the_map_keeps_a_quorum_until_every_node_gives_it_up() {
     let mut group = TestGroup::formed(3);
-    let mut after = |node: usize, waits_for_quorum| {
-        group.nodes[node].data.safety.waits_for_quorum = waits_for_quorum;
+    let mut after = |node: usize, durability| {
+        group.nodes[node].data.safety.durability = durability;
         group.run(1000);
         group.view(0).map.unwrap().waits_for_quorum
     };
-    assert_eq!([0, 1, 2].map(|node| after(node, true)), [false, false, true]);
-    assert_eq!([0, 1, 2].map(|node| after(node, false)), [true, true, false]);
+    assert_eq!([0, 1, 2].map(|node| after(node, GroupDurability::Quorum)), [false, false, true]);
+    assert_eq!([0, 1, 2].map(|node| after(node, GroupDurability::Replicated)), [true, true, false]);
 }
 
 #[test]

@@ -16,6 +16,7 @@ enum Shape {
     /// The first of so many pairs in a cluster.
     PairInCluster {
         pairs: usize,
+        durability: GroupDurability,
     },
 }
 
@@ -30,8 +31,8 @@ impl Shape {
                 group.start_all();
                 group
             }
-            Self::PairInCluster { pairs } => {
-                TestGroup { waits_for_quorum: true, ..TestGroup::new(2 * pairs) }.into_cluster()
+            Self::PairInCluster { pairs, durability } => {
+                TestGroup { durability, ..TestGroup::new(2 * pairs) }.into_cluster()
             }
         }
     }
@@ -44,7 +45,7 @@ impl Shape {
         match self {
             Self::Group { copies } => copies,
             Self::PairWithArbiter => 3,
-            Self::PairInCluster { pairs } => 2 * pairs,
+            Self::PairInCluster { pairs, .. } => 2 * pairs,
         }
     }
 
@@ -120,7 +121,8 @@ fn three_nodes_commit_through_any_cuts_that_allow_it() {
 
 #[test]
 fn two_pairs_commit_through_some_cuts() {
-    sweep_cuts(Shape::PairInCluster { pairs: 2 }, 2);
+    sweep_cuts(Shape::PairInCluster { pairs: 2, durability: GroupDurability::Quorum }, 2);
+    sweep_cuts(Shape::PairInCluster { pairs: 2, durability: GroupDurability::Replicated }, 3);
 }
 
 #[test]
@@ -130,12 +132,18 @@ fn five_nodes_commit_through_some_cuts() {
 
 #[test]
 fn three_pairs_commit_through_some_cuts() {
-    sweep_cuts(Shape::PairInCluster { pairs: 3 }, 4099);
+    sweep_cuts(Shape::PairInCluster { pairs: 3, durability: GroupDurability::Replicated }, 4099);
 }
 
 #[test]
 fn a_primary_keeps_its_role_unless_the_other_disks_can_commit() {
-    let shapes = [Shape::Group { copies: 3 }, Shape::PairWithArbiter, Shape::PairInCluster { pairs: 3 }];
+    let in_cluster = |durability| Shape::PairInCluster { pairs: 3, durability };
+    let shapes = [
+        Shape::Group { copies: 3 },
+        Shape::PairWithArbiter,
+        in_cluster(GroupDurability::Quorum),
+        in_cluster(GroupDurability::Replicated),
+    ];
     for (shape, hindrance) in shapes.into_iter().flat_map(|it| [(it, Hindrance::LogFails), (it, Hindrance::LogHangs)]) {
         for failing in subsets(&Vec::from_iter(0..shape.copies()), 1) {
             let mut group = shape.form();

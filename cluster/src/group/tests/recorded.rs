@@ -10,6 +10,7 @@ use crate::group::saved::EndedGroup;
 use crate::group::wire::{Agreement, Greeting, Handshake, Side};
 use crate::group::*;
 use simurgh_protocol::SlotSet;
+use simurgh_protocol::config::GroupDurability;
 
 const FRAMES: &str = include_str!("recorded/frames.txt");
 const EFFECTS: &str = include_str!("recorded/effects.txt");
@@ -103,12 +104,14 @@ fn messages_of_version_4() -> Vec<(String, Message)> {
             is_saving: number == 1,
             has_slow_saves: number == 2,
             safety: Some(SafetySettings {
-                waits_for_quorum: number == 3,
+                durability: if number == 3 { GroupDurability::Quorum } else { GroupDurability::Async },
                 memory_bytes_max: 90,
                 may_evict: number == 4,
                 replicas_min: 91,
             }),
             has_lost_writes: number == 5,
+            unsure_epoch: None,
+            has_open_grant: false,
             is_cache: number == 6,
             is_idle: number == 7,
             former_id: Some(NodeId(92)),
@@ -195,6 +198,10 @@ fn version_7_is_written_as_recorded_and_read_again() {
     assert_eq!(applied.map.secret, Some(secret));
     let mut messages = messages_of_version_5();
     messages.push(("finish-upgrade".to_owned(), Message::FinishUpgrade));
+    let mut beacon = samples::beacon(0);
+    let safety = Some(SafetySettings { durability: GroupDurability::Replicated, ..SafetySettings::default() });
+    beacon.condition = Condition { safety, unsure_epoch: Some(103), has_open_grant: true, ..Condition::default() };
+    messages.push(("replicated".to_owned(), Message::Beacon(beacon)));
     messages.push(("after-note-secret".to_owned(), Message::Invitation(Box::new(applied.clone()))));
     let mut lines = Vec::new();
     for (name, message) in messages {

@@ -41,7 +41,7 @@ fn an_asynchronous_cluster_starts_from_copies_with_the_newest_of_each_group() {
 
 #[test]
 fn with_quorum_a_group_without_a_complete_copy_waits_for_an_operator() {
-    let mut cluster = TestGroup { waits_for_quorum: true, ..TestGroup::new(6) }.into_cluster();
+    let mut cluster = TestGroup { durability: GroupDurability::Quorum, ..TestGroup::new(6) }.into_cluster();
     put_back_copies(&mut cluster, true);
     cluster.start_all();
     cluster.run(10_000);

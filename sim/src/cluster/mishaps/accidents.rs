@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use simurgh_cluster::group::STATE_FILE;
 use simurgh_kernel::time;
+use simurgh_protocol::config::GroupDurability;
 
 use super::Mishaps;
 use crate::audit::files_of;
@@ -89,7 +90,7 @@ impl Mishaps {
         }
         self.ledger.kept = kept;
         tally::reach("a cluster started from copies of its folders");
-        if self.nodes.world.options.has_async_group() {
+        if self.nodes.world.options.group_durability() != GroupDurability::Quorum {
             self.nodes.until_whole().await;
         } else {
             time::sleep(Duration::from_millis(OUTAGE_MS_MAX)).await;

@@ -111,6 +111,13 @@ impl Striker {
                 ..NOTHING
             };
         }
+        // With `replicated` a script gets the same patience, and no reply waits for a slow sync.
+        if self.group.world.options.has_replicated_group()
+            && matches!(fault, LastingFault::WritingScript | LastingFault::SlowDisk)
+        {
+            allowance.outage_ms =
+                allowance.outage_ms.filter(|_| fault == LastingFault::SlowDisk).map(|_| SLOW_DISKS_MS_MAX);
+        }
         for node in &self.victims {
             self.group.world.note_event(
                 self.node(*node),

@@ -9,6 +9,9 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+/// A monotonic clock that counts the time of a suspension.
+pub(crate) const SUSPENSION_CLOCK: ClockId = ClockId::CLOCK_BOOTTIME;
+
 fn text(path: &str) -> String {
     fs::read_to_string(path).unwrap_or_default()
 }
@@ -43,6 +46,10 @@ pub(crate) fn machine_memory() -> u64 {
 
 pub(crate) fn name_and_release() -> String {
     format!("{} {}", text("/proc/sys/kernel/ostype").trim(), text("/proc/sys/kernel/osrelease").trim())
+}
+
+pub(crate) fn boot_id() -> String {
+    text("/proc/sys/kernel/random/boot_id").trim().to_owned()
 }
 
 /// The hard limit of open files is never above what the system grants.

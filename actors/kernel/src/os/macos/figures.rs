@@ -4,8 +4,12 @@
 use crate::process::CpuTimes;
 use crate::processors::ThreadTimes;
 use libc::c_int;
+use nix::time::ClockId;
 use std::ffi::CStr;
 use std::mem::MaybeUninit;
+
+/// A monotonic clock that counts the time of a suspension.
+pub(crate) const SUSPENSION_CLOCK: ClockId = ClockId::CLOCK_MONOTONIC;
 
 /// The value of a setting of the kernel; empty if there is none.
 fn setting(name: &CStr) -> Vec<u8> {
@@ -49,6 +53,10 @@ pub(crate) fn machine_memory() -> u64 {
 pub(crate) fn name_and_release() -> String {
     let text = |name| String::from_utf8_lossy(&setting(name)).trim_end_matches('\0').to_owned();
     format!("{} {}", text(c"kern.ostype"), text(c"kern.osrelease"))
+}
+
+pub(crate) fn boot_id() -> String {
+    String::from_utf8_lossy(&setting(c"kern.bootsessionuuid")).trim_end_matches('\0').to_owned()
 }
 
 /// The hard limit of open files is usually infinite, but a process gets no more than this.

@@ -124,6 +124,9 @@ impl AofWriter {
     /// Abandons the file after a failed sync, or stops the node.
     pub(super) async fn sync_failed(&mut self, failure: &Failure) {
         let folder = self.host.folder();
+        if self.log.status().is_in_group {
+            self.host.note_failed_sync().await;
+        }
         match failure {
             _ if !self.log.status().stage.has_file() => {
                 tracing::warn!(

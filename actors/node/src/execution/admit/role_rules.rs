@@ -2,9 +2,10 @@
 
 use crate::client::session::Session;
 use crate::execution::admit::redirect::redirect;
-use simurgh_log::{CopyState, Promise};
+use simurgh_log::{CopyState, Log, Promise};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, Senders};
+use simurgh_protocol::config::GroupDurability;
 use simurgh_store::persistence::old_data::OldData;
 
 const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write against a read only replica.");
@@ -56,11 +57,15 @@ pub(crate) fn check_role(session: &Session) -> Result<(), CommandError> {
     if store.awaits_base() {
         return Err(NO_BASE);
     }
-    if store.replication().peers().good(config.lag_seconds_max) < config.replicas_min {
-        Err(NO_REPLICAS)
-    } else {
-        Ok(())
-    }
+    let lacks_replicas = config.replicas_min > 0
+        && (store.replication().peers().good(config.lag_seconds_max) < config.replicas_min
+            || has_gone_alone(store.log()));
+    if lacks_replicas { Err(NO_REPLICAS) } else { Ok(()) }
+}
+
+/// A replica that has stopped being a member may still have its link.
+fn has_gone_alone(log: &Log) -> bool {
+    log.status().durability == GroupDurability::Replicated && !log.progress().leads_others
 }
 
 /// Refuses a command for which a replica's data is too old. A transaction or script is judged once, when it begins.
@@ -94,7 +99,7 @@ pub(super) fn may_see_copy(session: &Session) -> bool {
     !(store.log().status().is_in_group && store.replication().is_replica())
         || match store.log().status().copy {
             CopyState::Unknown => false,
-            CopyState::Doubtful => session.promise() < Some(Promise::Quorum),
+            CopyState::Doubtful => !session.promise().is_some_and(Promise::needs_members),
             CopyState::Current => true,
         }
 }

@@ -27,7 +27,6 @@ use crate::execution::request_size::encoded_bytes;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
 use simurgh_kernel::{sim_hooks, time};
-use simurgh_log::Promise;
 use simurgh_protocol::acl::Denial;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
 use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
@@ -286,7 +285,7 @@ impl Client {
             self.session.durability.logged(position);
         }
         if let Some(promise) = self.session.promise().filter(|_| !wait.is_silent) {
-            if promise == Promise::Quorum && is_write && self.session.durability.needs_aof() {
+            if promise.needs_members() && is_write && self.session.durability.needs_aof() {
                 self.reply.holds.add_for_file(&self.session, self.reply.len(), position);
             }
             self.reply.holds.add(&self.session, self.reply.len(), position, promise);
@@ -341,8 +340,8 @@ impl Client {
                 WaitEnd::Denied(denial) => return refuse_waiter(client, waiter, denial),
                 WaitEnd::Timeout => {
                     // A deposed primary does not know what has been pushed meanwhile.
-                    if client.session.promise() == Some(Promise::Quorum) {
-                        client.reply.holds.add_confirmation(&client.session, mark);
+                    if let Some(promise) = client.session.promise() {
+                        client.reply.holds.add_confirmation(&client.session, mark, promise);
                     }
                     if waiter.awaits == Awaits::Samples { client.reply.array(0) } else { client.reply.null_array() }
                 }

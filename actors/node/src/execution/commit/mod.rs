@@ -61,7 +61,8 @@ impl Node {
         if self.store.replication().is_replica() {
             self.note_local_writes(effects, shards);
         }
-        let are_keys_noted = self.store.log().status().waits_for_quorum && self.note_keys(effects, shards, position);
+        let are_keys_noted =
+            self.store.log().status().durability.waits_for_members() && self.note_keys(effects, shards, position);
         effects.clear();
         for index in (shards.held() - ShardSet::SCRIPT_LOCK).iter() {
             if are_keys_noted {
@@ -242,8 +243,7 @@ impl Client {
         self.commit_upheaval(&mut HeldShards(held));
         self.commit_flush();
         // A write that has waived the quorum goes without it, unless another reply follows in this hold.
-        let is_waived =
-            |promise: &Promise| *promise == Promise::Quorum && self.hold.chosen_until == Some(self.reply.len());
+        let is_waived = |promise: &Promise| promise.needs_members() && self.hold.chosen_until == Some(self.reply.len());
         let promise = self.session.promise().filter(|promise| !is_waived(promise)).max(self.hold.promise);
         planted!(EarlyReply, let promise = None);
         let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
@@ -262,11 +262,12 @@ impl Client {
             }
             // The reply of a view is written later, behind the same position.
             if let Some(promise) = promise.filter(|_| self.reply.len() > reply_start || self.pending.has_view) {
-                if promise == Promise::Quorum {
-                    self.hold_for_group(needed, change.is_some());
-                } else if !ReplyHolds::is_kept(&self.session, promise, needed) {
+                if !ReplyHolds::is_kept(&self.session, promise, needed) {
                     let key = if change.is_none() { self.only_key_read() } else { None };
                     self.reply.holds.add_unkept(&self.session, reply_start, needed, promise, key);
+                }
+                if promise.needs_members() {
+                    self.hold_for_group(needed, change.is_some(), promise);
                 }
             }
         }
@@ -291,17 +292,15 @@ impl Client {
         self.reply.pushes.settle(&self.session, Some(held));
     }
 
-    /// The hold's replies wait until the group has committed `position`.
-    fn hold_for_group(&mut self, position: u64, has_changed: bool) {
+    /// Adds what the hold's replies need in a group, besides their `promise` up to `position`.
+    fn hold_for_group(&mut self, position: u64, has_changed: bool, promise: Promise) {
         let start = self.hold.reply_start;
-        // A quorum may do without this node's file.
-        if has_changed && (self.hold.needs_aof || self.session.durability.needs_aof()) {
-            self.reply.holds.add_for_file(&self.session, start, position);
-        }
-        self.reply.holds.add(&self.session, start, position, Promise::Quorum);
         // The acknowledgements of a write confirm the primary too.
         if !has_changed {
-            self.reply.holds.add_confirmation(&self.session, start);
+            self.reply.holds.add_confirmation(&self.session, start, promise);
+        } else if self.hold.needs_aof || self.session.durability.needs_aof() {
+            // A majority may do without this node's file.
+            self.reply.holds.add_for_file(&self.session, start, position);
         }
     }
 
@@ -309,7 +308,7 @@ impl Client {
     #[inline]
     fn position_read(&self, held: &mut ShardHold<'_>, promise: Option<Promise>) -> u64 {
         // A command that the hold has served may have read other keys.
-        if promise == Some(Promise::Quorum)
+        if promise.is_some_and(Promise::needs_members)
             && self.outbox.served.is_empty()
             && let Some(hash) = self.only_key_read().map(NonZeroU64::get)
             && held.set().iter().eq([self.node.store.layout().shard_of_hash(hash)])

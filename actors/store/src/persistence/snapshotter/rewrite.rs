@@ -85,7 +85,8 @@ async fn await_commit(handles: &SnapshotHandles, begun: &PendingSnapshot) -> Sna
     }
     handles.folder.log.want(0, Wish::SyncedByAll(begun.stream.file_position));
     let holds_up_writes = || {
-        !live.config.waits_for_quorum && handles.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config))
+        !live.config.group_durability.waits_for_members()
+            && handles.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config))
     };
     let is_committed = || handles.folder.log.kept(Promise::Quorum) >= begun.stream.file_position;
     let is_given_up = || begun.active.plan.is_cancelled() || handles.folder.log.status().may_be_cut;

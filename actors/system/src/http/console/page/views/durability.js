@@ -21,18 +21,22 @@ function risks(info, mode) {
     );
   }
   if (info.aof_base_missing === "1") return both("Recent writes", "The append-only file has no base yet.");
-  if (info.group_durability === "quorum") {
-    return +info.group_weakened_writes > 0
-      ? both(
-          "Weakened writes",
-          `CLIENT DURABILITY has waived the quorum for ${counted(info.group_weakened_writes, "write")} so far.`,
-        )
-      : both(
-          "Nothing",
-          `Replies wait until ${info.group_acks} of ${info.group_members} members have their writes on disk.`,
-        );
+  const isReplicated = info.group_durability === "replicated";
+  if ((isReplicated || info.group_durability === "quorum") && +info.group_weakened_writes > 0) {
+    return both(
+      "Weakened writes",
+      `CLIENT DURABILITY has waived the quorum for ${counted(info.group_weakened_writes, "write")} so far.`,
+    );
   }
-  if (info.group_role === "primary" && +info.group_members > 1) {
+  const copies = `Replies wait until ${info.group_acks} of ${info.group_members} members have their writes`;
+  if (info.group_durability === "quorum") return both("Nothing", `${copies} on disk.`);
+  if (isReplicated && +info.group_acks > 1) {
+    return [
+      ["Nothing", `${copies} in their files.`],
+      ["Nothing", "If all those machines lose power at once, the writes that are not yet synced are lost."],
+    ];
+  }
+  if (!isReplicated && info.group_role === "primary" && +info.group_members > 1) {
     return both("Recent writes", "Replication is asynchronous. A failover loses what has not reached the successor.");
   }
   if (mode === "always") return both("Nothing", "Replies wait until their writes are on the disk.");
