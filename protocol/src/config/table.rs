@@ -596,9 +596,10 @@ rows! {
     GroupNodeName => text("group-node-name", "").own_start_only();
     /// Vote in the group, and hold no data.
     GroupArbiter => switch("group-arbiter", "no").own_start_only();
-    /// What a reply in a group waits for. `quorum` waits for the disks of a majority, `replicated` for its append-only files, and `async`
-    /// only for what `appendfsync` promises. `auto` means `quorum`, except in a cluster that has no `group-peers` or has several `cluster-
-    /// groups`. There it means `replicated`, or `async` with `appendonly no` or only two nodes, or `quorum` once all nodes have had that.
+    /// What a reply in a group waits for. `quorum` waits for the disks of a majority, `replicated` for its append-only
+    /// files, and `async` only for what `appendfsync` promises. `auto` means `quorum`, except in a cluster that has no
+    /// `group-peers` or has several `cluster-groups`. There it means `replicated`, or `async` with `appendonly no` or only
+    /// two nodes, or `quorum` once all nodes have had that.
     GroupDurability => choice("group-durability", "auto", &["auto", "quorum", "replicated", "async"]).effect(ConfigEffect::SetFsync);
     /// After how many milliseconds of silence a node of the group counts as lost.
     GroupTimeoutMs => integer("group-timeout-ms", "1000", Bounds::new(200, 600_000)).own_start_only();

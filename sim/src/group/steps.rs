@@ -15,7 +15,7 @@ use super::{SPOILED_COMMAND, orders, resolver, twin};
 use crate::audit::files_of;
 use crate::client::{SimClient, text, try_ask};
 use crate::disk::DiskFaults;
-use crate::options::Crash;
+use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
 use crate::steering::moments::{self, Ambush, Fault};
 use crate::timeline::CLIENTS;
@@ -100,10 +100,12 @@ impl GroupSteps {
     pub async fn step(&mut self) {
         let node = if self.random.chance(2) { self.primary() } else { self.any_node() };
         let is_only_copy = self.world.nodes.len() == self.world.options.groups;
+        let is_replicated = self.world.options.has_replicated_group() && !is_only_copy;
         match habits::choose("steps of a group", 30, &mut self.random) {
             19 | 20 | 23 if is_only_copy => self.crash(node),
             // A node that is removed from one of several groups would join whichever is the smallest.
             21 if self.world.options.groups > 1 => self.stop(node),
+            5..13 | 25..28 if is_replicated && self.random.chance(3) => self.strike_replication().await,
             0..3 => self.crash(node),
             3 => (0..self.world.nodes.len())
                 .for_each(|node| self.group.crash(node, Crash::Power, self.random.below(500))),
@@ -232,6 +234,29 @@ impl GroupSteps {
             1 => self.isolate(primary),
             _ => self.crash(primary),
         }
+    }
+
+    /// Aims at one of the two rules that `replicated` adds to an election.
+    async fn strike_replication(&mut self) {
+        let Some((primary, members)) = self.group.owners_of(b"journal").filter(|(_, members)| !members.is_empty())
+        else {
+            return;
+        };
+        let member = *self.random.pick(&members);
+        if self.random.chance(2) {
+            // The links go on renewing the lease of a primary that hears of no election.
+            self.note(primary, "loses its bus, and is deposed");
+            self.world.impair(primary, LastingFault::CutBus, time::monotonic_in(OUTAGE_MS_MAX.cast_signed()));
+            time::sleep(Duration::from_millis(1200)).await;
+            return self.send(member, "GROUP SWITCHOVER".to_owned());
+        }
+        // The primary returns without its last writes, and meets only members that never had them.
+        for other in members.iter().filter(|other| **other != member) {
+            self.cut(primary, *other, 150);
+        }
+        self.work(100).await;
+        (0..self.world.nodes.len()).for_each(|other| self.cut(member, other, 2 * OUTAGE_MS_MAX));
+        self.group.crash(primary, Crash::Power, 20);
     }
 
     pub fn fail_disk(&mut self, node: usize) {

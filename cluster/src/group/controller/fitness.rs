@@ -112,6 +112,8 @@ impl Fitness {
         let is_recent = |seen_ms: u64| seen_ms + UNSTEADY_TIMEOUTS * rules.timeout_ms >= self.since_ms;
         self.hindrance.filter(|hindrance| match hindrance {
             Hindrance::LogFails | Hindrance::SnapshotFails | Hindrance::Stopping => true,
+            // The members' disks may hang too, and they need a moment to say so.
+            Hindrance::LogHangs if rules.is_replicated && known_ms < rules.timeout_ms => false,
             Hindrance::LogHangs => rules.sync_ms() + known_ms >= rules.give_up_ms(),
             Hindrance::Script => {
                 stall_ms(rules.timeout_ms) + known_ms >= rules.script_ms(self.script_seen_ms.is_some_and(is_recent))

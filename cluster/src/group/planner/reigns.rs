@@ -78,7 +78,10 @@ impl ReignPlanner<'_> {
         // Whether the promises that end at or before `end` suffice by themselves. No committed write lies beyond it then, and no
         // acknowledged one that a node still has.
         let has_all_commits = |end: LogEnd| {
-            let is_sure = |node: &NodeId| covers(node, end) && self.unsure_epoch(*node).is_none();
+            let is_sure = |node: &NodeId| {
+                planted!(TrustedReboot, return covers(node, end));
+                covers(node, end) && self.unsure_epoch(*node).is_none()
+            };
             self.is_vouched_for(end, &promises)
                 || sets.iter().all(|members| {
                     are_enough(members, &|node| covers(node, end))
@@ -93,9 +96,14 @@ impl ReignPlanner<'_> {
             |node: &NodeId| is_near(node) && !promises.contains_key(node) && self.is_worth_waiting_for(*node);
         // A switchover has answered OK by now, so a slow sync of its target must not give the role to another node.
         let is_late = |node: NodeId| is_near(&node) && !promises.contains_key(&node) && !self.must_yield(node);
-        let share = if election.preferred.is_some_and(is_late) { 1 } else { 5 };
+        let rules = self.planner.rules;
+        let patience_ms = match election.preferred.is_some_and(is_late) {
+            true if self.has_replicated_rules() => rules.stalled_ms_max(),
+            true => rules.timeout_ms,
+            false => rules.timeout_ms / 5,
+        };
         if !has_all_commits(*promises.values().max()?)
-            || is_awaited(self.planner.rules.timeout_ms / share)
+            || is_awaited(patience_ms)
             || candidates.iter().any(may_have_more)
             || self.may_hold_lease(&promises)
         {

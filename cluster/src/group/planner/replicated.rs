@@ -33,7 +33,6 @@ impl ReignPlanner<'_> {
     }
 
     pub(super) fn unsure_epoch(&self, node: NodeId) -> Option<u64> {
-        planted!(TrustedReboot, return None);
         self.beacon(node)?.condition.unsure_epoch
     }
 

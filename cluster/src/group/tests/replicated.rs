@@ -131,3 +131,12 @@ fn a_barred_replica_that_returns_first_does_not_take_over() {
     cluster.run(6000);
     assert!(!cluster.leads(1));
 }
+
+#[test]
+fn a_switchover_waits_for_the_late_promise_of_its_target() {
+    let mut cluster = three_pairs();
+    cluster.nodes[1].is_stalled = true;
+    cluster.order_all([(1, Order::Switchover(None))]);
+    cluster.run(2000);
+    assert!(cluster.view(1).is_electing);
+}
