@@ -9,7 +9,7 @@ use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_log::{AofStage, CopyState, Log, LogProgress, Promise};
 use simurgh_node::Node;
-use simurgh_protocol::config::{Config, MaxMemoryPolicy};
+use simurgh_protocol::config::{Config, GroupDurability, MaxMemoryPolicy};
 use simurgh_script_registry::Scripting;
 use simurgh_store::configuration::Configuration;
 use simurgh_store::control::group::LoadedData;
@@ -105,6 +105,10 @@ impl DataWatch {
         let config = &self.configuration.current().config;
         self.had_keys |= self.log.status().copy != CopyState::Unknown;
         let is_busy = !self.replication.is_replica() && self.cores.is_busy(stall_ms(config.group_timeout_ms));
+        // A core that waits for its own write falls silent on its links too, and no member is to blame.
+        let is_writing = self.writes.waited_ns / 1_000_000 > config.group_timeout_ms / 2;
+        let is_busy = is_busy
+            || (is_writing && config.group_durability == GroupDurability::Replicated && !self.replication.is_replica());
         let progress = self.log.progress();
         DataStatus {
             synced: self.synced,

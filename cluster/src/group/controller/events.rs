@@ -82,7 +82,7 @@ pub struct DataStatus {
     pub hindrance: Option<Hindrance>,
     /// A script has run for the timeout, though perhaps not for `busy-reply-threshold`.
     pub has_long_script: bool,
-    /// A member applies the stream at this moment, or a long command holds up a primary's links or its new epoch.
+    /// A member applies the stream at this moment, or a long command or write holds up a primary's links or its new epoch.
     pub is_applying: bool,
     /// A [`GroupAction::Save`] has not ended.
     pub is_saving: bool,

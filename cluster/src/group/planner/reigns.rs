@@ -294,9 +294,9 @@ impl ReignPlanner<'_> {
                     && committed.offset.saturating_sub(beacon.synced.offset) <= CAUGHT_UP_BYTES
             })
         };
-        // In a larger group with a quorum, silent links replace the primary. A long command silences them too.
+        // In a larger group with a quorum, silent links replace the primary. A long command or write on the primary silences them too.
         let is_busy = self.beacon(primary).is_some_and(|own| is_replicated(own) && own.condition.is_applying);
-        let blames_member = (data_nodes.len() == 2 || self.is_patient()) && !is_busy;
+        let blames_member = data_nodes.len() == 2 || self.is_patient();
         let silent_ms = |link: LinkReport| if blames_member { link.silent_ms } else { 0 };
         let (silent, patience_ms) = self.patience_with_members(primary);
         // The disks of a group fill together. A primary whose own is about to refuse could never begin another epoch, nor serve reads.
@@ -311,7 +311,7 @@ impl ReignPlanner<'_> {
                 || self.is_cut_off(primary)
                 || self.has_lost_writes(*node)
                 || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy() && !may_fail_alike(beacon))
-                || link.is_some_and(|link| link.stalled_ms.max(silent_ms(link)) > patience_ms)
+                || link.is_some_and(|link| !is_busy && link.stalled_ms.max(silent_ms(link)) > patience_ms)
         };
         let may_go_alone = self.may_go_alone(primary);
         let is_wanted = |node: &NodeId| {
