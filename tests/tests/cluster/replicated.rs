@@ -90,7 +90,7 @@ fn a_pair_goes_on_with_either_node_and_says_so() {
         let left = &nodes[1 - dead];
         wait_until("the other node serves", || left.try_ask("GET k") == "1" && left.field("group_acks") == "1");
         assert_eq!(left.ask("INCR k"), "2");
-        assert_has(&left.ask("GROUP STATUS"), "is not whole");
+        left.wait_for("group_state", "degraded");
     }
 }
 
