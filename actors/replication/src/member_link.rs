@@ -1,8 +1,7 @@
 //! A member's side of its link to the primary.
 //!
-//! It applies what arrives at once, and acknowledges each sync unasked, and with `replicated` each write of its file.
-//! Its own clients' replies wait until the primary says that
-//! what they saw is committed.
+//! It applies what arrives at once, and acknowledges each sync unasked. With `replicated` it also acknowledges each write of its file.
+//! Its own clients' replies wait until the primary says that a majority has what they saw.
 
 use super::apply::StreamApplier;
 use super::history::{self, check_epoch};

@@ -3,7 +3,7 @@
 //! Where replies wait for a quorum, a failover loses nothing and a stalled node stops all writes, so the group acts within seconds.
 //! In an asynchronous cluster a failover loses writes and a stalled replica stops none, so the group waits as Redis does.
 //! With `replicated`, a silent node is given up as quickly as with a quorum. A slow sync or a long script gets the patience of an
-//! asynchronous cluster, because no reply waits for the one, and a failover would not shorten the other.
+//! asynchronous cluster: no reply waits for a sync, and a client would repeat its script on the successor.
 
 use super::condition::stall_ms;
 use simurgh_protocol::config::{Config, GroupDurability};
@@ -40,7 +40,7 @@ impl GroupShape {
     #[must_use]
     pub fn may_go_alone(self) -> bool {
         let is_pair = self.data_nodes == 2 && self.cluster_nodes > 2;
-        // With `min-replicas-to-write`, such a primary goes on for reads alone.
+        // A `replicated` primary with `min-replicas-to-write` goes on alone too, and then refuses writes.
         let is_replicated = self.is_replicated && (is_pair || self.cluster_nodes > self.data_nodes);
         is_replicated || (!self.needs_replica && (is_pair || self.is_asynchronous))
     }

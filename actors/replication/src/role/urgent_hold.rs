@@ -33,7 +33,7 @@ pub(crate) async fn hold_for_group(role: &RoleHandles) -> AllShards<'_> {
         if led.is_some() {
             role.state.note_applying(Some(role.replication.epoch()));
         }
-        // Such a group changes its members whenever one is slow, and no election waits for this node.
+        // With `replicated`, any slow member causes a new epoch. That ends no script, unless an election waits for this node.
         let keeps_role = view.primary().is_some_and(|primary| (primary.id == view.own_id) == led.is_some());
         let rules = FailoverRules::of(&role.configuration.current().config);
         if keeps_role && rules.is_replicated && role.scripting.running.longest_ms() < rules.script_ms(false) {
