@@ -113,14 +113,11 @@ impl PreparedGroup {
         if is_new && prepared.settings.is_sharded {
             prepared.settings.nodes_file = read_nodes_file(node).await?;
         }
-        prepared.boots.mark(node).await;
+        if prepared.saved.is_some() {
+            begin_durability(node, &prepared.boots).await;
+        }
         let held = node.store().shards().suspend().await;
         role::handle_now(node, &held, RoleEvent::GroupWaits);
-        let live = node.configuration().current();
-        node.store().log().tell(LogEvent::durability_of(&live.config));
-        if live.config.group_durability == GroupDurability::Quorum {
-            tracing::info!("group-durability quorum: every write is synced, whatever appendfsync says");
-        }
         Ok(Some(prepared))
     }
 
@@ -164,7 +161,7 @@ impl PreparedGroup {
     /// Starts the actor on a node that has been serving. The order is its first event.
     pub fn start_with(self, node: &Arc<Node>, order: Order, answer: oneshot::Sender<OrderOutcome>) {
         // The end of the log may not be on the disk yet.
-        let _ = self.spawn(node, Some((order, answer))).0.send(LoadedData { has_keys: true, end: None });
+        let _ = self.spawn(node, Some((order, answer))).loading.send(LoadedData { has_keys: true, end: None });
     }
 
     fn spawn(self, node: &Arc<Node>, first: Option<(Order, oneshot::Sender<OrderOutcome>)>) -> LoadingGroup {
@@ -183,11 +180,22 @@ impl PreparedGroup {
         node.group().keep_core(file_core);
         let (loading, loaded) = oneshot::channel();
         sentinel_port::sockets::serve(node, sentinel);
+        let unmarked = saved.is_none().then(|| boots.clone());
         let arguments =
             GroupArguments { node: node.clone(), settings, saved, listeners, file, boots, entered, loaded, first };
         core.spawn(supervisor.actor(services::GROUP, &node.group().mailbox, GroupActor::start(arguments)));
         node.group().keep_core(core);
-        LoadingGroup(loading)
+        LoadingGroup { loading, unmarked }
+    }
+}
+
+/// The mark comes first, because a node without it would promise a quorum in place of `replicated`.
+async fn begin_durability(node: &Node, boots: &BootWatch) {
+    boots.mark(node).await;
+    let live = node.configuration().current();
+    node.store().log().tell(LogEvent::durability_of(&live.config));
+    if live.config.group_durability == GroupDurability::Quorum {
+        tracing::info!("group-durability quorum: every write is synced, whatever appendfsync says");
     }
 }
 
@@ -208,7 +216,11 @@ async fn read_nodes_file(node: &Node) -> Result<Option<NodesFile>, GroupError> {
 }
 
 /// A group whose actor waits for the node's data.
-pub struct LoadingGroup(oneshot::Sender<LoadedData>);
+pub struct LoadingGroup {
+    loading: oneshot::Sender<LoadedData>,
+    /// A node without a state file marks its boot only after the load, so that a refused start changes no file.
+    unmarked: Option<Arc<BootWatch>>,
+}
 
 impl LoadingGroup {
     /// The data is loaded. Takes back the id that a start draws, before a rewrite can store it.
@@ -223,11 +235,14 @@ impl LoadingGroup {
         {
             return Err(GroupError::UnreachableDatabase { highest });
         }
+        if let Some(boots) = &self.unmarked {
+            begin_durability(node, boots).await;
+        }
         epoch_file::recall(node).await;
         let has_keys = survey.keys > 0 || node.scripting().libraries().all().next().is_some();
         let end = node.store().log().stream().marked_head.and_then(|head| head.place());
         node.store().log().tell(LogEvent::EndDoubted { has_log: end.is_some() });
-        let _ = self.0.send(LoadedData { has_keys, end });
+        let _ = self.loading.send(LoadedData { has_keys, end });
         Ok(())
     }
 }
