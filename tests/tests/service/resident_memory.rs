@@ -50,7 +50,7 @@ fn wait_for_timer(client: &mut TestClient) {
 #[test]
 #[cfg(target_arch = "x86_64")]
 fn huge_pages_begin_with_a_large_heap_and_end_when_a_part_is_freed() {
-    let server = start(&NO_FILES);
+    let server = start(&[&NO_FILES[..], &["--threads", "8"]].concat());
     let mut client = connect(&server);
     store_megabytes(&mut client, 0..200);
     wait_for_timer(&mut client);

@@ -1,6 +1,6 @@
 //! Decides when the heap gets huge pages.
 //!
-//! A large keyspace is read much faster from them, but they take memory in two ways. Memory becomes resident two megabytes at a time,
+//! A large keyspace is filled and read much faster in them, but they take memory in two ways. Memory becomes resident two megabytes at a time,
 //! in each arena of the allocator, which can double a small keyspace. And Linux's `khugepaged` fills every such range again in which
 //! one page is in use, without the allocator's knowing. So huge pages are for a heap that is large, and has given little back.
 
@@ -9,8 +9,12 @@ use simurgh_kernel::process;
 use simurgh_node::Node;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 
-/// Huge pages begin once this much memory is in use.
-const HUGE_FROM_BYTES: usize = 256 << 20;
+/// Huge pages begin once this much memory is in use for each core. Its arena then wastes at most a sixteenth of that.
+const HUGE_FROM_BYTES_PER_CORE: usize = 32 << 20;
+/// With many cores they begin here at the latest.
+const HUGE_FROM_BYTES_MAX: usize = 256 << 20;
+/// The allocator has so many arenas with one core too.
+const ARENAS_MIN: usize = 2;
 /// They end when so large a share of the heap has been freed, or is resident without being in use.
 const SLACK_SHARE: usize = 16;
 /// What is resident beside the allocator's pages anyway, such as stacks.
@@ -21,6 +25,10 @@ const OTHER_BYTES: usize = 16 << 20;
 #[must_use]
 pub fn forbids_huge_pages(settings: &ConfigValues) -> bool {
     settings.on(ConfigKey::DisableThp) || settings.container.is_some()
+}
+
+fn huge_from_bytes(cores: usize) -> usize {
+    (cores.max(ARENAS_MIN) * HUGE_FROM_BYTES_PER_CORE).min(HUGE_FROM_BYTES_MAX)
 }
 
 #[derive(Debug, Default)]
@@ -35,7 +43,8 @@ impl PageSize {
     pub fn choose(&mut self, node: &Node) {
         let Some(allocator) = node.store().memory().allocator else { return };
         let is_forbidden = forbids_huge_pages(&node.configuration().current().settings);
-        if !is_forbidden && self.is_large_and_dense((allocator.page_bytes)(), || process::anonymous_bytes() as usize) {
+        let resident_bytes = || process::anonymous_bytes() as usize;
+        if !is_forbidden && self.is_large_and_dense(node.process().cores, (allocator.page_bytes)(), resident_bytes) {
             self.small_pages = None;
         } else {
             self.small_pages.get_or_insert_with(SmallPages::begin);
@@ -44,8 +53,8 @@ impl PageSize {
 
     /// The peak shows freed memory before the kernel has filled any. It misses memory that one arena frees while another grows, which
     /// the resident bytes show.
-    fn is_large_and_dense(&mut self, used_bytes: usize, resident_bytes: impl FnOnce() -> usize) -> bool {
-        if used_bytes < HUGE_FROM_BYTES {
+    fn is_large_and_dense(&mut self, cores: usize, used_bytes: usize, resident_bytes: impl FnOnce() -> usize) -> bool {
+        if used_bytes < huge_from_bytes(cores) {
             self.peak_bytes = 0;
             return false;
         }
@@ -62,7 +71,7 @@ mod tests {
     #[test]
     fn huge_pages_are_for_a_large_heap_that_has_given_little_back() {
         let mut size = PageSize::default();
-        let mut is_huge = |used: usize, resident: usize| size.is_large_and_dense(used << 20, || resident << 20);
+        let mut is_huge = |used: usize, resident: usize| size.is_large_and_dense(8, used << 20, || resident << 20);
         assert!(!is_huge(255, 255));
         assert!(is_huge(1000, 1030));
         assert!(!is_huge(1000, 1100), "the kernel has filled too much");
@@ -71,5 +80,10 @@ mod tests {
         assert!(is_huge(990, 1000), "it is in use again");
         assert!(!is_huge(10, 10));
         assert!(is_huge(300, 310), "new data after a flush");
+    }
+
+    #[test]
+    fn few_cores_get_huge_pages_earlier() {
+        assert_eq!([1, 2, 4, 64].map(|cores| huge_from_bytes(cores) >> 20), [64, 64, 128, 256]);
     }
 }

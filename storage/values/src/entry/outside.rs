@@ -20,6 +20,7 @@ const SAVED_BYTES_MIN: usize = 64;
 /// The owning pointers, as the value area has them.
 type SharedPointer = NonNull<SharedBytes>;
 type SeparatePointer = NonNull<[u8]>;
+const POINTER_ROOM: [u8; size_of::<SeparatePointer>()] = [0; _];
 
 pub(super) enum OutsideString {
     Shared(SharedBytes),
@@ -67,7 +68,13 @@ pub(super) fn padded_copy(bytes: &[u8], length: usize) -> OutsideString {
 
 impl Entry {
     pub(super) fn of_outside(key: &[u8], string: OutsideString, expires_at: Option<i64>, access: u32) -> Self {
-        let mut entry = Self::inline(key, StringValue::Int(0), Encoding::Int, expires_at, access);
+        // With room for the pointer, the entry is allocated only once.
+        let pointer_bytes = match string {
+            OutsideString::Shared(_) => size_of::<SharedPointer>(),
+            OutsideString::Separate(_) => size_of::<SeparatePointer>(),
+        };
+        let room = StringValue::Bytes(&POINTER_ROOM[..pointer_bytes]);
+        let mut entry = Self::inline(key, room, Encoding::Raw, expires_at, access);
         entry.put_outside(string, expires_at);
         entry
     }
@@ -92,7 +99,7 @@ impl Entry {
     /// # Safety
     /// The pointer is what the encoding rule asks for under `encoding`.
     unsafe fn put_pointer<P>(&mut self, pointer: P, encoding: Encoding, expires_at: Option<i64>) {
-        let room = &[0; size_of::<SeparatePointer>()][..size_of::<P>()];
+        let room = &POINTER_ROOM[..size_of::<P>()];
         self.replace_inline(StringValue::Bytes(room), Encoding::Raw, expires_at);
         // SAFETY: the value area is plain bytes of the pointer's size, and gets the pointer before the header says so.
         unsafe {
