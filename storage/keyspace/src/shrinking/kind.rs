@@ -40,6 +40,8 @@ const SAMPLE_RECORDS_MAX: usize = 4096;
 const RECORD_BYTES_MAX: usize = 2048;
 /// A table is judged by what it has saved of so many bytes.
 const TRIAL_BYTES: usize = 128 << 10;
+/// A table that is useless before it has saved so many bytes counts as two setbacks.
+const SHORT_LIVED_BYTES: u64 = 2 * TRIAL_BYTES as u64;
 /// The most tables that a kind with nodes keeps in use beside its latest.
 const FORMER_TABLES_MAX: usize = 4;
 /// A sample is given up after so many tidyings. It holds copies of data that may have been deleted.
@@ -333,6 +335,10 @@ impl Kind {
         if is_useless && !is_node {
             self.rest = Some(0);
             self.trial = Trial::default();
+            // Its sample had only what neighbouring keys share, and the next one would probably be the same.
+            if !self.table_has_saved(SHORT_LIVED_BYTES) {
+                self.setbacks += 1;
+            }
             self.set_back();
         } else if is_useless || share < self.trial.best_share * 2 / 3 {
             if !std::mem::replace(&mut self.trial.has_failed, true) {

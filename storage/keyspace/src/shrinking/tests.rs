@@ -161,6 +161,13 @@ fn noise_is_sampled_ever_more_seldom() {
 }
 
 #[test]
+fn what_only_neighbouring_keys_share_is_seldom_learned() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "blob", 0..100_000, |number| noise(number / 100));
+    assert_eq!(keyspace.lessons, 2);
+}
+
+#[test]
 fn data_that_changes_its_nature_is_learned_anew() {
     let mut keyspace = Keyspace::new();
     keyspace.fill(0, "item", 0..ENOUGH, order);
