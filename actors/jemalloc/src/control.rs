@@ -24,8 +24,20 @@ pub fn use_arena(core: usize) {
             let _ = write(c"thread.arena", arena);
         }
     }
-    // SAFETY: this control has the type `size_t`.
-    let _ = unsafe { write(c"thread.tcache.max", CORE_CACHED_BYTES_MAX) };
+    // jemalloc would crash if it resized a cache that its options have switched off.
+    if has_thread_cache() {
+        // SAFETY: this control has the type `size_t`.
+        let _ = unsafe { write(c"thread.tcache.max", CORE_CACHED_BYTES_MAX) };
+    }
+}
+
+fn has_thread_cache() -> bool {
+    let mut is_enabled = false;
+    let mut length = size_of_val(&is_enabled);
+    let into = (&raw mut is_enabled).cast();
+    // SAFETY: the control has the type `bool`.
+    unsafe { ffi::mallctl(c"thread.tcache.enabled".as_ptr(), into, &raw mut length, null_mut(), 0) };
+    is_enabled
 }
 
 /// Gives the calling thread an arena that exists. Returns the one that it had.

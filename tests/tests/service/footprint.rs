@@ -55,7 +55,10 @@ fn a_compressed_list_is_smaller_and_reads_the_same_after_a_reload() {
 
 #[test]
 fn small_databases_take_little_memory_in_many_shards() {
-    let server = start(&["--threads", "16", "--appendonly", "no", "--enable-debug-command", "yes"]);
+    // What the caches of the threads hold counts as used, and depends on which of them have run.
+    let without_caches = ["env", "_RJEM_MALLOC_CONF=tcache:false"];
+    let options = ["--threads", "16", "--appendonly", "no", "--enable-debug-command", "yes"];
+    let server = Server::start_wrapped(&Program::Ours, &options, &without_caches).unwrap();
     let mut client = connect(&server);
     // The other sections of INFO keep figures for each database.
     let used = |client: &mut TestClient| info_field(&ask(client, "INFO memory"), "used_memory").parse::<u64>().unwrap();
