@@ -109,6 +109,12 @@ mistakes! {
     TrustedReboot => "trusted-reboot",
     /// A successor does not wait for the end of its predecessor's lease.
     EarlySuccessor => "early-successor",
+    /// Members keep a lease no longer than the primary uses it, as if all clocks ran alike.
+    NoDriftMargin => "no-drift-margin",
+    /// With `replicated`, the primary of a pair goes on with one copy before the voters have agreed.
+    UnagreedSingleCopy => "unagreed-single-copy",
+    /// With `replicated`, a member that does not answer is never dropped.
+    EndlessPatience => "endless-patience",
     /// A primary reads by a lease that has ended.
     EndlessLease => "endless-lease",
     /// A link to the primary needs a fresh answer of the name server.

@@ -6,6 +6,8 @@
 //!
 //! The times belong to the protocol. With a directive, two nodes could disagree on them.
 
+use simurgh_protocol::planted;
+
 const LEASE_NS: u64 = 500_000_000;
 const GRANT_NS: u64 = LEASE_NS * 6 / 5;
 /// An idle link has a frame at half of this time, so one late answer ends no lease.
@@ -48,6 +50,7 @@ impl ReadLease {
 /// The end of the grant of a member that answers a round now.
 #[must_use]
 pub fn grant_end_ns(now_ns: u64) -> u64 {
+    planted!(NoDriftMargin, return now_ns + LEASE_NS);
     now_ns + GRANT_NS
 }
 

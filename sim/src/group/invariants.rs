@@ -8,6 +8,7 @@ use simurgh_cluster::group::{
     ClusterMap, EpochStart, GroupId, GroupState, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of,
 };
 use simurgh_kernel::time;
+use simurgh_log::Log;
 use simurgh_system::facts::{GroupFact, HistoryOffered};
 
 use super::copies::{has_place, would_keep};
@@ -16,6 +17,7 @@ use super::twin;
 use crate::random::SeededRandom;
 use crate::tally;
 use crate::verdict::{Verdict, require};
+use crate::world::SimNode;
 
 /// One commit in so many is looked up on the disks, and the first of each epoch.
 const DISKS_READ_ONE_IN: u64 = 12;
@@ -110,7 +112,8 @@ impl Invariants {
             GroupFact::Rewound { from, fork, to } => self.judge_cut(from.zip(*to), *fork),
             GroupFact::ReadsConfirmed { epoch } => require(self.committed_in(*epoch).is_some(), || {
                 format!("I12: epoch {epoch} answers a read before it commits")
-            }),
+            })
+            .and_then(|()| self.judge_grants(*epoch)),
             GroupFact::Shown(end) => require(self.replicated_in(end.epoch) >= Some(end.offset), || {
                 format!("I11: a member shows {end:?}, which is not committed")
             }),
@@ -148,6 +151,25 @@ impl Invariants {
         holder.map_or(Ok(()), |node| {
             Err(format!("I19: epoch {} begins while node {} holds a lease", start.epoch, node.index))
         })
+    }
+
+    /// The grants of enough members must outlast the caller's lease. Elections take their time, so I19 alone would miss a small gap.
+    fn judge_grants(&self, epoch: u64) -> Verdict {
+        let nodes = &self.group.world.nodes;
+        let true_end_ns = |node: &SimNode, end_of: fn(&Log) -> u64| {
+            let end_ns = node
+                .server()
+                .map(|server| end_of(server.store().log()))
+                .filter(|end_ns| (1..u64::MAX).contains(end_ns))?;
+            Some(u128::from(end_ns) * u128::from(time::monotonic_ns()) / u128::from(node.machine.lease_ns()))
+        };
+        let primary = nodes.iter().find(|node| node.machine.is_current());
+        let Some(lease_end_ns) = primary.and_then(|node| true_end_ns(node, Log::lease_end_ns)) else { return Ok(()) };
+        let EpochFacts { members, needed, .. } = &self.epochs[&epoch];
+        let others = self.ids.iter().filter(|(index, id)| members.contains(id) && !nodes[**index].machine.is_current());
+        let grants = others.filter_map(|(index, _)| true_end_ns(&nodes[*index], Log::last_grant_end_ns));
+        let too_short = grants.filter(|end_ns| *end_ns < lease_end_ns).count();
+        require(members.len() - too_short >= *needed, || format!("I20: the lease of epoch {epoch} outlasts its grants"))
     }
 
     fn judge_replication(&mut self, place: LogPlace) -> Verdict {

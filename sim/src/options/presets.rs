@@ -60,9 +60,13 @@ fn needs_of(mistake: Mistake) -> &'static str {
         }
         Mistake::HalfTransaction | Mistake::ReplicaExpires => "replication",
         Mistake::OnePromiseTooFew | Mistake::UnconfirmedReads | Mistake::UnheldKey => "group",
-        Mistake::UnwrittenAck | Mistake::TrustedReboot | Mistake::EndlessLease | Mistake::EarlySuccessor => {
-            "group added:replicated"
-        }
+        Mistake::UnwrittenAck
+        | Mistake::TrustedReboot
+        | Mistake::EndlessLease
+        | Mistake::EarlySuccessor
+        | Mistake::NoDriftMargin => "group added:replicated",
+        Mistake::UnagreedSingleCopy => "cluster added:replicated",
+        Mistake::EndlessPatience => "cluster lasting=frozen added:replicated",
         Mistake::NamesForgotten => "group lasting=dead added:names",
         Mistake::CopyDialsOriginal => "group added:twin",
         Mistake::TailNotSent => "cluster",

@@ -27,8 +27,13 @@ impl Log {
         self.grant_end_ns.fetch_max(grant_end_ns(time::lease_ns()), SeqCst);
     }
 
+    /// When this node's last grant ends, by [`time::lease_ns`].
+    pub fn last_grant_end_ns(&self) -> u64 {
+        self.grant_end_ns.load(SeqCst)
+    }
+
     /// Whether a primary may still rely on an answer of this node.
     pub fn has_open_grant(&self) -> bool {
-        time::lease_ns() < self.grant_end_ns.load(SeqCst)
+        time::lease_ns() < self.last_grant_end_ns()
     }
 }
