@@ -4,7 +4,7 @@ use super::GroupError;
 use simurgh_cluster::group::{
     Announced, FailoverRules, GroupSettings, NodeAddress, SecretKey, VersionRange, is_valid_name,
 };
-use simurgh_protocol::config::{Config, ConfigKey, ConfigSource, ConfigValues, DisklessLoad};
+use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, DisklessLoad, GroupDurability};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The first setting with which a node could lose or change data behind its group's back, and the reason.
@@ -102,7 +102,7 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         sentinel_port: values.number(ConfigKey::GroupSentinelPort),
         is_arbiter: values.on(ConfigKey::GroupArbiter),
         rules: FailoverRules::of(&config),
-        asynchronous_failover_ms: asynchronous_failover_ms(values, &config),
+        asynchronous_failover_ms: values.failover_ms(GroupDurability::Async),
         is_cluster: cluster.is_some(),
         is_sharded: cluster.is_some_and(|cluster| cluster.is_sharded),
         groups_wanted,
@@ -115,12 +115,6 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         may_lack_unsynced: false,
         secret_seed: SecretKey::default(),
     })
-}
-
-fn asynchronous_failover_ms(values: &ConfigValues, config: &Config) -> u64 {
-    let has_node_timeout = *values.origin(ConfigKey::GroupTimeoutMs) == ConfigSource::Default;
-    let node_timeout_ms = if has_node_timeout { values.number(ConfigKey::ClusterNodeTimeout) } else { 0 };
-    FailoverRules::of(config).failover_ms.max(node_timeout_ms)
 }
 
 /// The client port and the group port that the node tells the others.

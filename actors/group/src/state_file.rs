@@ -3,7 +3,7 @@
 //! The file is replaced as a whole. Of the contents that come during a write, only the newest is written. A reserve gives a full
 //! disk the room for the next contents, so the node goes on voting and learns of elections.
 
-use simurgh_cluster::group::{GroupEvent, STATE_FILE};
+use simurgh_cluster::group::{GROUP_FOLDER, GroupEvent, STATE_FILE};
 use simurgh_kernel::disk::{Disk, Reserve};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
@@ -14,7 +14,6 @@ use simurgh_store::persistence::write_new;
 use std::sync::Arc;
 use std::time::Duration;
 
-const FOLDER: &str = "cluster";
 /// The reserve has room for so many files, each with a block to spare. Another writer may take the room of one.
 const RESERVED_FILES: u64 = 4;
 const BLOCK_BYTES: u64 = 4096;
@@ -170,7 +169,7 @@ fn log_failure(error: &SaveError, is_awaited: bool) {
 
 async fn write_state(disk: &dyn Disk, bytes: Vec<u8>, is_first: bool) -> Result<(), SaveError> {
     if is_first {
-        disk.create_directory(FOLDER).await?;
+        disk.create_directory(GROUP_FOLDER).await?;
     }
     replace(disk, STATE_FILE, bytes).await
 }
@@ -180,5 +179,5 @@ pub(super) async fn replace(disk: &dyn Disk, path: &str, bytes: Vec<u8>) -> Resu
     let next = format!("{path}.new");
     write_new(disk, &next, bytes).await?;
     disk.rename(&next, path).await?;
-    Ok(disk.sync_directory(FOLDER).await?)
+    Ok(disk.sync_directory(GROUP_FOLDER).await?)
 }

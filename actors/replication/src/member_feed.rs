@@ -3,6 +3,8 @@
 //! Bytes leave before the primary's own sync, so the disks of all members work side by side. The frames' headers carry the
 //! committed offset and the rounds that confirm reads.
 //!
+//! A member that commits do not need is *spare*. It gets fewer and larger frames, which saves both nodes their wake-ups.
+//!
 //! Where replies wait for no quorum, a frame asks for a sync only if somebody waits for one, and otherwise once a second.
 
 use super::LinkError;
@@ -26,6 +28,8 @@ const IDLE_REST_MAX: Duration = Duration::from_secs(1);
 const COMMIT_DELAY_NS: u64 = 1_000_000_000;
 /// The frame after one of this size does not wait to gather more.
 const FULL_FRAME_BYTES: usize = 32 << 10;
+/// The rest after a frame to a spare member. If a needed member stalls, one commit is late by so much.
+const SPARE_REST: Duration = Duration::from_millis(2);
 
 /// How long the timers at both ends of an idle link rest. The next heartbeat comes first, and does their work.
 pub(super) fn idle_rest(config: &Config) -> Duration {
@@ -81,7 +85,7 @@ impl ReplicaLink<'_> {
             is_replicated,
             is_offset_unsynced: offset > committed,
         };
-        self.feed.sent = LinkFrame { committed_offset: offset, round, terms };
+        self.feed.sent = LinkFrame { visible_offset: offset, round, terms };
         let mut frame = std::mem::take(&mut self.feed.frame);
         frame.clear();
         self.feed.sent.encode(bytes, &mut frame);
@@ -132,20 +136,28 @@ impl ReplicaLink<'_> {
                     self.wait(pacer.after(node.store().log(), core, head.file_position)).await?;
                 }
             }
+            if bytes.len() < FULL_FRAME_BYTES && self.is_spare(claim) {
+                self.wait(time::sleep(SPARE_REST)).await?;
+            }
             // Lets this core's clients run, so that one frame carries all their changes.
             core::yield_now().await;
             bytes.clear();
-            patience = if self.feed.sent.committed_offset < awaited_offset {
-                (patience * 2).min(heartbeat)
-            } else {
-                heartbeat
-            };
+            patience =
+                if self.feed.sent.visible_offset < awaited_offset { (patience * 2).min(heartbeat) } else { heartbeat };
             let due = time::timeout(patience, self.poll_with(|link, cx| link.poll_due(cx, &mut bytes))).await;
             if due.is_err() && patience == heartbeat {
                 self.tick_now(rest)?;
             }
             head = due.unwrap_or(Ok(Ok(None)))??;
         }
+    }
+
+    /// Whether replies wait for a majority, and other members make it.
+    fn is_spare(&self, claim: MemberClaim) -> bool {
+        let store = self.node.store();
+        store.log().status().durability.waits_for_members()
+            && store.log().is_spare(claim.node)
+            && !store.acks().are_awaited()
     }
 
     /// Ready with the stream's head if there are new bytes, and without if only a round or a sync is asked for. One round is under way at a

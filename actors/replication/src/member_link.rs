@@ -125,7 +125,7 @@ impl PrimaryLink<'_> {
             let unwritten = if tells_writes { self.note_written(&mut progress, &head) } else { None };
             self.note_commit(&mut progress, &reader, &head);
             progress.has_caught_up |=
-                reader.has_begun && reader.newest.committed_offset.saturating_sub(head.offset) <= CAUGHT_UP_BYTES;
+                reader.has_begun && reader.newest.visible_offset.saturating_sub(head.offset) <= CAUGHT_UP_BYTES;
             self.note_health(&progress, has_file && applied != Applied::UntilStall);
             match self.acknowledge(&mut progress, head.offset, reader.newest.round).await {
                 // The socket may still hold the last writes of a primary that has died. Reading ends the link after those.
@@ -251,7 +251,7 @@ impl PrimaryLink<'_> {
             checkpoints.forget_before(offset);
             position.unwrap_or(0)
         };
-        let offset = reader.newest.committed_offset;
+        let offset = reader.newest.visible_offset;
         let committed = take(&mut progress.uncommitted, reader.synced_offset);
         let mut replicated = take(&mut progress.unreplicated, offset);
         // An asynchronous primary shows its own clients everything, and commits only once a second.

@@ -48,7 +48,7 @@ impl LinkTerms {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkFrame {
     /// What the member may show. 0 until the epoch has committed its first record.
-    pub committed_offset: u64,
+    pub visible_offset: u64,
     /// The member answers it while it still follows this epoch.
     pub round: u64,
     /// What else the primary says.
@@ -61,7 +61,7 @@ impl LinkFrame {
         let mut pieces = stream.chunks(u32::MAX as usize);
         for piece in [pieces.next().unwrap_or_default()].into_iter().chain(pieces) {
             out.put_u32_le(piece.len() as u32);
-            out.put_u64_le(self.committed_offset);
+            out.put_u64_le(self.visible_offset);
             out.put_u64_le(self.round | self.terms.bits() << TERMS_SHIFT);
             out.put_slice(piece);
         }
@@ -118,7 +118,7 @@ impl LinkReader {
         let Some(mut header) = self.header.get(..HEADER_BYTES) else { return };
         self.missing = header.get_u32_le() as usize;
         let offset = header.get_u64_le();
-        self.newest.committed_offset = self.newest.committed_offset.max(offset);
+        self.newest.visible_offset = self.newest.visible_offset.max(offset);
         let word = header.get_u64_le();
         self.newest.round = self.newest.round.max(word & ((1 << TERMS_SHIFT) - 1));
         self.newest.terms = LinkTerms::from_bits(word >> TERMS_SHIFT);
@@ -145,7 +145,7 @@ mod tests {
         ) {
             let (mut sent, terms) = (Vec::new(), LinkTerms::from_bits(step as u64));
             for (round, piece) in (1..).zip(&pieces) {
-                LinkFrame { committed_offset: 7, round, terms }.encode(piece, &mut sent);
+                LinkFrame { visible_offset: 7, round, terms }.encode(piece, &mut sent);
             }
             let (mut reader, mut input) = (LinkReader::default(), Vec::new());
             for arrived in sent.chunks(step) {
@@ -154,7 +154,7 @@ mod tests {
                 reader.strip(&mut input, from);
             }
             prop_assert_eq!(input, pieces.concat());
-            prop_assert_eq!(reader.newest, LinkFrame { committed_offset: 7, round: pieces.len() as u64, terms });
+            prop_assert_eq!(reader.newest, LinkFrame { visible_offset: 7, round: pieces.len() as u64, terms });
         }
     }
 }

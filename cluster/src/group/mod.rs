@@ -73,7 +73,7 @@ pub use peer_ticket::PeerTicket;
 pub use quorum::{Checkpoints, MemberAck, Quorum};
 pub use read_lease::{ReadLease, grant_end_ns};
 pub use rules::{FailoverRules, GroupShape};
-pub use saved::{CONTACT_FILE, STATE_FILE, SavedState};
+pub use saved::{CONTACT_FILE, GROUP_FOLDER, STATE_FILE, SavedState};
 pub use slot_map::{ClientRoute, EndpointType, SlotMap, cluster_id};
 pub use ticket::MemberTicket;
 pub use versions::{ProtocolVersion, VersionRange};

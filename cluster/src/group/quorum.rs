@@ -7,6 +7,7 @@
 
 use super::map::copies_needed;
 use super::names::{Members, NodeId};
+use simurgh_protocol::planted;
 use std::collections::{BTreeMap, VecDeque};
 
 const CHECKPOINTS_MAX: usize = 4096;
@@ -70,6 +71,12 @@ pub struct MemberAck {
     pub round: u64,
 }
 
+impl MemberAck {
+    fn is_ahead_of(self, other: Self) -> bool {
+        self.synced > other.synced || self.written > other.written || self.round > other.round
+    }
+}
+
 /// The count of one kind of acknowledgement.
 #[derive(Clone, Debug, Default)]
 struct Tally {
@@ -106,6 +113,8 @@ impl Tally {
 pub struct Quorum {
     /// The members besides the primary.
     others: BTreeMap<NodeId, MemberAck>,
+    /// The same, with those first that commits have waited for of late.
+    quickest: Vec<NodeId>,
     /// Every member takes the place of a majority.
     is_unanimous: bool,
     /// The end of the epoch's first record. Nothing is committed before that record is: an election prefers the later epoch,
@@ -121,8 +130,10 @@ impl Quorum {
     pub fn new(primary: NodeId, members: &Members, offset: u64, position: u64) -> Self {
         let mut tally = Tally::default();
         tally.checkpoints.push(offset, position);
+        let others: Vec<NodeId> = members.iter().copied().filter(|node| *node != primary).collect();
         Self {
-            others: members.iter().filter(|node| **node != primary).map(|node| (*node, MemberAck::default())).collect(),
+            others: others.iter().map(|node| (*node, MemberAck::default())).collect(),
+            quickest: others,
             is_unanimous: false,
             first_offset: offset,
             synced: tally.clone(),
@@ -171,7 +182,23 @@ impl Quorum {
             known.synced = known.synced.max(ack.synced);
             known.written = known.written.max(ack.written).max(ack.synced);
             known.round = known.round.max(ack.round);
+            self.rank(node);
             self.count();
+        }
+    }
+
+    /// Whether the other members are enough for a commit, and have been quicker of late. This decides only whom the primary serves first.
+    #[must_use]
+    pub fn is_spare(&self, node: NodeId) -> bool {
+        self.quickest[self.needed() - 1..].contains(&node)
+    }
+
+    /// A spare member that is ahead of a needed one takes its place.
+    fn rank(&mut self, node: NodeId) {
+        let (needed, spare) = self.quickest.split_at_mut(copies_needed(self.others.len() + 1, self.is_unanimous) - 1);
+        let Some(own) = spare.iter_mut().find(|spare| **spare == node) else { return };
+        if let Some(slower) = needed.iter_mut().find(|other| self.others[&node].is_ahead_of(self.others[*other])) {
+            std::mem::swap(own, slower);
         }
     }
 
@@ -192,6 +219,7 @@ impl Quorum {
         self.synced.count(needed, self.others.values().map(|ack| ack.synced), self.first_offset);
         // An election may prefer another epoch until the first record is on the disks.
         if self.synced.reached.is_some() {
+            planted!(UnagreedSingleCopy if self.others.len() == 1, let needed = 1);
             self.written.count(needed, self.others.values().map(|ack| ack.written), self.first_offset);
         }
     }
@@ -270,6 +298,20 @@ mod tests {
             quorum.note_ack(NodeId(2), MemberAck { synced: 100, written: offset - 1, round: 0 });
             assert_eq!(quorum.replicated_offset(), Some(offset - 1));
         }
+    }
+
+    #[test]
+    fn a_member_is_spare_until_it_is_ahead_of_a_needed_one() {
+        let spares = |quorum: &Quorum| Vec::from_iter((1..=9).filter(|node| quorum.is_spare(NodeId(*node))));
+        assert!(spares(&quorum(2)).is_empty() && spares(&quorum(3).unanimous_if(true)).is_empty());
+        let mut quorum = quorum(5);
+        quorum.note_ack(NodeId(2), synced(110, 0));
+        quorum.note_ack(NodeId(3), synced(110, 0));
+        quorum.note_ack(NodeId(4), synced(110, 0));
+        assert_eq!(spares(&quorum), [4, 5]);
+        quorum.note_ack(NodeId(2), synced(110, 1));
+        quorum.note_ack(NodeId(5), synced(110, 1));
+        assert_eq!(spares(&quorum), [3, 4]);
     }
 
     #[test]

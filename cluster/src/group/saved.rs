@@ -17,6 +17,8 @@ use std::collections::BTreeMap;
 
 /// Its path in the data folder.
 pub const STATE_FILE: &str = "cluster/state";
+/// The folder of that file, and of the others that a group keeps.
+pub const GROUP_FOLDER: &str = "cluster";
 /// An empty file, which a node rewrites each second while it is in step with its group.
 pub const CONTACT_FILE: &str = "cluster/contact";
 const MAGIC: &[u8] = b"SIMURGH-GROUP";

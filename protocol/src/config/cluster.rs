@@ -1,5 +1,6 @@
 //! The directives of cluster mode.
 
+use super::durability::GroupDurability;
 use super::settings::{ConfigSource, ConfigValues, Given};
 use super::table::ConfigKey;
 
@@ -22,19 +23,25 @@ pub struct ClusterConfig {
 
 impl ConfigValues {
     pub(super) fn cluster(&self) -> Option<ClusterConfig> {
-        let is_set = |key| *self.origin(key) != ConfigSource::Default;
-        let waits_as_redis =
-            self.is_sharded() && !self.group_durability().waits_for_members() && !is_set(ConfigKey::GroupTimeoutMs);
-        let has_node_timeout = is_set(ConfigKey::ClusterNodeTimeout) || waits_as_redis;
-        let node_timeout_ms: u64 = if has_node_timeout { self.number(ConfigKey::ClusterNodeTimeout) } else { 0 };
         self.on(ConfigKey::ClusterEnabled).then(|| ClusterConfig {
             allows_cross_slot: self.on(ConfigKey::ClusterAllowCrossSlot),
             databases: self.number(ConfigKey::ClusterDatabases),
             is_sharded: self.is_sharded(),
             validity_factor: self.number(ConfigKey::ClusterReplicaValidityFactor),
-            failover_ms: node_timeout_ms.min(u32::MAX.into()).max(self.number(ConfigKey::GroupTimeoutMs)),
+            failover_ms: self.failover_ms(self.group_durability()),
             keeps_slot_stats: self.on(ConfigKey::ClusterSlotStatsEnabled),
         })
+    }
+
+    /// For how long a silent primary keeps its role under `durability`.
+    #[must_use]
+    pub fn failover_ms(&self, durability: GroupDurability) -> u64 {
+        let is_set = |key| *self.origin(key) != ConfigSource::Default;
+        let waits_as_redis = self.is_sharded() && !durability.waits_for_members() && !is_set(ConfigKey::GroupTimeoutMs);
+        let has_node_timeout =
+            self.on(ConfigKey::ClusterEnabled) && (is_set(ConfigKey::ClusterNodeTimeout) || waits_as_redis);
+        let node_timeout_ms: u64 = if has_node_timeout { self.number(ConfigKey::ClusterNodeTimeout) } else { 0 };
+        node_timeout_ms.min(u32::MAX.into()).max(self.number(ConfigKey::GroupTimeoutMs))
     }
 
     pub(super) fn is_sharded(&self) -> bool {

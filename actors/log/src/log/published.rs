@@ -279,6 +279,11 @@ impl Log {
         }
     }
 
+    /// Whether commits have done without `member` of late.
+    pub fn is_spare(&self, member: NodeId) -> bool {
+        self.owner.lock().positions.leadership().is_some_and(|leadership| leadership.quorum.is_spare(member))
+    }
+
     /// Whether a majority and `member` have synced the stream up to `offset`. In a unanimous epoch that member is enough.
     pub fn is_level_with(&self, member: NodeId, offset: u64) -> bool {
         self.owner.lock().positions.leadership().is_some_and(|Leadership { quorum, .. }| {

@@ -72,8 +72,9 @@ pub(crate) struct Positions {
     /// Why writes are refused.
     refusal: Option<String>,
     leadership: Option<Leadership>,
-    /// `group-durability`, and the mode of the file that the directives choose.
-    chosen: (GroupDurability, FsyncMode),
+    /// What the directives choose. The status may have more.
+    chosen_durability: GroupDurability,
+    chosen_mode: FsyncMode,
     is_boot_marked: bool,
 }
 
@@ -151,7 +152,7 @@ impl Positions {
             LogEvent::DurabilitySet { durability, mode } => self.set_durability(durability, mode),
             LogEvent::BootMarked => {
                 self.is_boot_marked = true;
-                self.set_durability(self.chosen.0, self.chosen.1)
+                self.set_durability(self.chosen_durability, self.chosen_mode)
             }
             LogEvent::Orphaned(why) => {
                 self.status.is_orphaned = true;
@@ -221,7 +222,7 @@ impl Positions {
 
     /// Where a quorum is the default, every write is synced. The path of `always` does that with the fewest wake-ups.
     fn set_mode(&mut self, mode: FsyncMode) -> Actions {
-        self.chosen.1 = mode;
+        self.chosen_mode = mode;
         let syncs_each = self.status.durability == GroupDurability::Quorum && mode != FsyncMode::Off;
         self.status.mode = if syncs_each { FsyncMode::Always } else { mode };
         Actions::PUBLISH_STATUS | Actions::WAKE_WRITER
@@ -229,7 +230,7 @@ impl Positions {
 
     /// Switching the file on or off is left to the file's own events.
     fn set_durability(&mut self, chosen: GroupDurability, mode: FsyncMode) -> Actions {
-        self.chosen.0 = chosen;
+        self.chosen_durability = chosen;
         let must_sync = chosen == GroupDurability::Replicated && !self.is_boot_marked;
         self.status.durability = if must_sync { GroupDurability::Quorum } else { chosen };
         self.status.has_promised_quorum |= self.status.durability == GroupDurability::Quorum;

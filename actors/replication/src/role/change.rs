@@ -105,13 +105,14 @@ fn close_clients_in_doubt(role: &RoleHandles) {
         } else {
             status.has_promised_replication && is_replication_open
         };
-        let may_wait = has_open_reply
-            || match if has_chosen_quorum { GroupDurability::Quorum } else { status.durability } {
-                GroupDurability::Quorum => client.waits_in_command(),
-                // A blocked client is redirected, as in Redis.
-                GroupDurability::Replicated => client.waits_in_command() && !client.is_blocked.load(Relaxed),
-                GroupDurability::Async => status.has_promised_quorum && client.waits_in_command(),
-            };
+        let durability = if has_chosen_quorum { GroupDurability::Quorum } else { status.durability };
+        let is_wait_in_doubt = match durability {
+            GroupDurability::Quorum => true,
+            // A blocked client is redirected, as in Redis.
+            GroupDurability::Replicated => !client.is_blocked.load(Relaxed),
+            GroupDurability::Async => status.has_promised_quorum,
+        };
+        let may_wait = has_open_reply || (is_wait_in_doubt && client.waits_in_command());
         let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
         if is_observer || client.is_replica.load(Relaxed) || may_wait {
             client.kill();

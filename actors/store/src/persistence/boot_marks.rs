@@ -3,15 +3,15 @@
 //! A node marks the present boot of its machine before it acknowledges records that are not synced, and an orderly stop removes that
 //! mark. The page cache outlives a process, so a start that finds only the same mark has lost nothing. Any other mark is *stale*.
 
+use simurgh_cluster::group::GROUP_FOLDER;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::{process, random};
 use std::io;
 
-const FOLDER: &str = "cluster";
 const PREFIX: &str = "boot-";
 
 fn path_of(name: &str) -> String {
-    format!("{FOLDER}/{name}")
+    format!("{GROUP_FOLDER}/{name}")
 }
 
 fn own_name() -> String {
@@ -20,7 +20,7 @@ fn own_name() -> String {
 
 /// The names of the stale marks. On a system that tells no boot from the next, each is stale.
 pub async fn find_stale(disk: &dyn Disk) -> io::Result<Vec<String>> {
-    let mut names = disk.list(FOLDER).await?;
+    let mut names = disk.list(GROUP_FOLDER).await?;
     let own = own_name();
     names.retain(|name| name.starts_with(PREFIX) && (*name != own || own == PREFIX));
     Ok(names)
@@ -28,9 +28,9 @@ pub async fn find_stale(disk: &dyn Disk) -> io::Result<Vec<String>> {
 
 /// Marks the present boot.
 pub async fn set(disk: &dyn Disk) -> io::Result<()> {
-    disk.create_directory(FOLDER).await?;
+    disk.create_directory(GROUP_FOLDER).await?;
     disk.create(&path_of(&own_name())).await?;
-    disk.sync_directory(FOLDER).await
+    disk.sync_directory(GROUP_FOLDER).await
 }
 
 /// Makes the own mark stale, if there is one. A new name needs no room, which the disk may lack.
@@ -50,6 +50,6 @@ pub async fn remove_stale(disk: &dyn Disk, names: &[String]) {
 /// Removes the own mark, once the log is closed and synced.
 pub async fn remove_own(disk: &dyn Disk) {
     if own_name() != PREFIX && disk.unlink(&path_of(&own_name())).await.is_ok() {
-        let _ = disk.sync_directory(FOLDER).await;
+        let _ = disk.sync_directory(GROUP_FOLDER).await;
     }
 }

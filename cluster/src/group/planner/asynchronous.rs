@@ -15,8 +15,7 @@ fn replicas_of(reign: &Reign) -> impl Iterator<Item = NodeId> {
 impl ReignPlanner<'_> {
     /// Whether the group is part of an asynchronous cluster, as all its nodes that answer say.
     pub(super) fn is_asynchronous(&self) -> bool {
-        let mut beacons = self.group.nodes.iter().filter_map(|node| self.beacon(*node)).peekable();
-        beacons.peek().is_some() && beacons.all(|beacon| beacon.may_lead_alone)
+        self.holds_for_all_heard(|beacon| beacon.may_lead_alone).unwrap_or(false)
     }
 
     /// The same, but the primary's last word is enough, and a group that is silent counts as the leader's own does.

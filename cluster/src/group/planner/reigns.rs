@@ -39,6 +39,12 @@ impl ReignPlanner<'_> {
         self.planner.beacon(node).filter(|_| self.group.nodes.contains(&node))
     }
 
+    /// Whether `condition` holds for each node of the group that answers. `None` if none does.
+    pub(super) fn holds_for_all_heard(&self, condition: impl Fn(&Beacon) -> bool) -> Option<bool> {
+        let mut beacons = self.group.nodes.iter().filter_map(|node| self.beacon(*node)).peekable();
+        beacons.peek().is_some().then(|| beacons.all(condition))
+    }
+
     pub(super) fn data_nodes(&self) -> Members {
         self.planner.map().data_nodes(self.group)
     }
@@ -306,6 +312,7 @@ impl ReignPlanner<'_> {
                 && self.beacon(primary).is_some_and(|own| !own.may_lead_alone && own.synced <= member.synced)
         };
         let is_useless = |node: &NodeId| {
+            planted!(EndlessPatience, return false);
             let link = self.beacon(*node).and_then(|beacon| beacon.link);
             silent.contains(node)
                 || self.is_cut_off(primary)

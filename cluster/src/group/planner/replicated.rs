@@ -15,15 +15,13 @@ pub(super) fn is_replicated(beacon: &Beacon) -> bool {
 impl ReignPlanner<'_> {
     /// Whether all nodes of the group that answer are part of a cluster that waits for no quorum.
     pub(super) fn is_patient(&self) -> bool {
-        let mut beacons = self.group.nodes.iter().filter_map(|node| self.beacon(*node)).peekable();
         let is_in_cluster = self.planner.map().nodes.len() > self.group.nodes.len();
-        beacons.peek().is_some() && beacons.all(|it| it.may_lead_alone || (is_in_cluster && is_replicated(it)))
+        self.holds_for_all_heard(|it| it.may_lead_alone || (is_in_cluster && is_replicated(it))).unwrap_or(false)
     }
 
     /// Whether the group has `replicated`. One that is silent counts as the leader's own does.
     pub(super) fn has_replicated_rules(&self) -> bool {
-        let mut beacons = self.group.nodes.iter().filter_map(|node| self.beacon(*node)).peekable();
-        if beacons.peek().is_some() { beacons.all(is_replicated) } else { self.planner.rules.is_replicated }
+        self.holds_for_all_heard(is_replicated).unwrap_or(self.planner.rules.is_replicated)
     }
 
     /// Whether a member that answers may replace the primary. An election that stayed open would go to the first node that returns.

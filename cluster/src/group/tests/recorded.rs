@@ -51,7 +51,7 @@ fn other_frames() -> Vec<String> {
     let acceptor = Greeting::parse(*b"SIMURGH\x03the challenge of a peer.").unwrap();
     let handshake = Handshake { secret: b"secret", dialer, acceptor };
     let mut link = Vec::new();
-    LinkFrame { committed_offset: 1, round: 2, ..LinkFrame::default() }.encode(b"stream", &mut link);
+    LinkFrame { visible_offset: 1, round: 2, ..LinkFrame::default() }.encode(b"stream", &mut link);
     vec![
         line("proof/dialer", &handshake.proof(Side::Dialer)),
         line("proof/acceptor", &handshake.proof(Side::Acceptor)),
