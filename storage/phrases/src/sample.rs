@@ -70,7 +70,7 @@ impl Sample {
     }
 
     /// All texts, in the order in which they came.
-    pub fn texts(&self) -> impl Iterator<Item = &[u8]> {
+    pub fn texts(&self) -> impl ExactSizeIterator<Item = &[u8]> {
         self.pieces.iter().map(|piece| &self.bytes[piece.range.clone()])
     }
 }

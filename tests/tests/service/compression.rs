@@ -224,6 +224,40 @@ fn a_full_node_restarts_with_all_its_keys_and_within_its_limit() {
     });
 }
 
+/// A load meets these in another order than their writer did, and would learn worse tables from them.
+#[test]
+#[ignore = "needs the release build"]
+fn unlike_lists_small_kinds_and_long_values_restart_in_their_former_size() {
+    let text = |sort: u64, number: u64| {
+        let word = |place: u64| format!("{:x}", (sort * 20 + place + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        format!("{} {}", Vec::from_iter((0..20).map(word)).join(" "), number * 7919)
+    };
+    let long_text = |sort, number| String::from_iter((0..100).map(|part| text(sort, number * 100 + part)));
+    let lists = |number| ["RPUSH".to_owned(), format!("queue:{}", number % 20), text(number % 20, number)];
+    let kinds = |number| ["SET".to_owned(), format!("tenant{}:{number}", number / 3000), text(0, number)];
+    let pages = |number| ["SET".to_owned(), format!("site{}:{number}", number % 10), long_text(number % 10, number)];
+    let writers: [(u64, &dyn Fn(u64) -> [String; 3]); 3] = [(150_000, &lists), (120_000, &kinds), (1400, &pages)];
+    for (count, request_of) in writers {
+        let mut server = start(&[]);
+        let mut client = connect(&server);
+        (0..count).for_each(|number| _ = ask_ok(&mut client, &request_of(number)));
+        let dataset = |client: &mut TestClient| info_number(client, "used_memory_dataset");
+        wait_until("it has shrunk", || {
+            3 * dataset(&mut client) < 2 * info_number(&mut client, "used_memory_dataset_plain")
+        });
+        run_background_job(&mut client, "BGREWRITEAOF");
+        let (keys, limit) = (ask(&mut client, "DBSIZE"), info_number(&mut client, "used_memory") * 5 / 4);
+        server.kill();
+        server
+            .options
+            .extend(["--maxmemory", &limit.to_string(), "--maxmemory-policy", "allkeys-lru"].map(String::from));
+        server.launch().unwrap();
+        let mut client = connect(&server);
+        assert_eq!([ask(&mut client, "SET last 1"), ask(&mut client, "DEL last")], ["OK", "1"]);
+        assert_eq!((ask(&mut client, "DBSIZE"), info_number(&mut client, "evicted_keys")), (keys, 0));
+    }
+}
+
 #[test]
 fn a_negative_zero_beside_a_long_member_survives_a_reload() {
     let (_server, mut client) = start_with("yes");

@@ -18,7 +18,7 @@ const PREFIX_BYTES_MAX: usize = 64;
 /// A kind that is only counted sees one key in so many.
 const COUNTED_SHARE: usize = 16;
 /// A kind is sampled after so many bytes. With much less, the table would take what it saves.
-const FIRST_WAIT_BYTES: usize = 384 << 10;
+pub(super) const FIRST_WAIT_BYTES: usize = 384 << 10;
 /// Each key or node from so many bytes on is counted. If one stood for many, a few large values would pass for a large kind.
 pub(super) const ALWAYS_COUNTED_BYTES: usize = 3 << 10;
 /// Beside a kind with so many plain bytes, a sample is small.
@@ -31,13 +31,15 @@ const WAKING_KEYS: u32 = 8;
 const REVIEW_WAIT_BYTES: usize = 64 << 20;
 const WAIT_BYTES_MAX: usize = 1 << 30;
 /// A sample of this size is learned in about 15 ms.
-const SAMPLE_BYTES: usize = 256 << 10;
+pub(super) const SAMPLE_BYTES: usize = 256 << 10;
 /// A review takes a larger one, which gives up to a tenth more.
-const REVIEW_SAMPLE_BYTES: usize = 1 << 20;
+pub(super) const REVIEW_SAMPLE_BYTES: usize = 1 << 20;
 /// So many short keys are a sample too.
 const SAMPLE_RECORDS_MAX: usize = 4096;
 /// A sample takes so much of one value, because a phrase needs many records.
-const RECORD_BYTES_MAX: usize = 2048;
+const RECORD_BYTES: usize = 2048;
+/// Of a longer value it takes one part in so many. Otherwise a kind of such values would stay plain for megabytes.
+const RECORD_PARTS: usize = 6;
 /// A table is judged by what it has saved of so many bytes.
 const TRIAL_BYTES: usize = 128 << 10;
 /// A table that is useless before it has saved so many bytes counts as two setbacks.
@@ -74,6 +76,19 @@ impl Offer<'_> {
 
     fn bytes(&self) -> usize {
         self.key.len() + self.text.len()
+    }
+
+    pub fn add_to(&self, sample: &mut Sample) {
+        if self.is_node() {
+            // A node has many elements, so its parts count as different records.
+            for part in self.text.chunks(RECORD_BYTES / 2) {
+                sample.add(&[part]);
+            }
+        } else {
+            let parts = self.text.chunks(RECORD_BYTES.max(self.text.len().div_ceil(RECORD_PARTS)));
+            let drawn = self.identity.rotate_left(24) as usize % parts.len().max(1);
+            sample.add(&[self.key, parts.into_iter().nth(drawn).unwrap_or_default()]);
+        }
     }
 
     pub fn is_always_counted(&self) -> bool {
@@ -167,6 +182,10 @@ impl Kind {
         self.table.iter().chain(&self.former_tables)
     }
 
+    pub fn is_waiting(&self) -> bool {
+        matches!(self.stage, Stage::Waiting { .. })
+    }
+
     pub fn is_sampling(&self) -> bool {
         matches!(self.stage, Stage::Sampling { .. })
     }
@@ -240,16 +259,7 @@ impl Kind {
         if is_skipped || !taken.insert(offer.identity) {
             return None;
         }
-        if offer.is_node() {
-            // A node has many elements, so its parts count as different records.
-            for part in offer.text.chunks(RECORD_BYTES_MAX / 2) {
-                sample.add(&[part]);
-            }
-        } else {
-            let parts = offer.text.chunks(RECORD_BYTES_MAX);
-            let drawn = offer.identity.rotate_left(24) as usize % parts.len().max(1);
-            sample.add(&[offer.key, parts.into_iter().nth(drawn).unwrap_or_default()]);
-        }
+        offer.add_to(sample);
         let records_max = match saving {
             Saving::Worthwhile | Saving::Large => SAMPLE_RECORDS_MAX,
             Saving::Any => 16_usize.saturating_pow(self.reviews).min(SAMPLE_RECORDS_MAX),
@@ -315,7 +325,7 @@ impl Kind {
 
     /// Notes bytes that the table is about to be tried on, and judges it now and then.
     fn try_table(&mut self, bytes: usize, is_node: bool) {
-        if self.table.is_none() || !matches!(self.stage, Stage::Waiting { .. }) {
+        if self.table.is_none() || !self.is_waiting() {
             return;
         }
         if self.trial.offered_bytes == 0 {
@@ -385,7 +395,7 @@ impl Kind {
         }
         let has_served = self.table_has_saved(1);
         // The keys may still be there. A new kind would learn the same table from them, again and again.
-        if !has_served && matches!(self.stage, Stage::Waiting { .. }) {
+        if !has_served && self.is_waiting() {
             self.retire_table();
             self.set_back();
         }

@@ -28,6 +28,16 @@ pub(super) struct KindName {
     shape: Shape,
 }
 
+impl KindName {
+    pub fn id(self) -> u64 {
+        self.id
+    }
+
+    pub fn shape(self) -> Shape {
+        self.shape
+    }
+}
+
 #[derive(Default)]
 struct Slot {
     /// The id of `kind`, or 0. This and the next two are copies, which can be read without the lock.
@@ -136,6 +146,12 @@ impl Library {
     #[inline]
     pub fn is_on(&self) -> bool {
         self.part_bytes_min.load(Relaxed) != usize::MAX
+    }
+
+    /// Whether it learns after a few keys, as tests want it.
+    #[must_use]
+    pub fn is_eager(&self) -> bool {
+        self.is_eager.load(Relaxed)
     }
 
     /// Whether a part of a database with so many bytes shrinks its keys.
@@ -368,15 +384,32 @@ impl Library {
         let mut held = lock(&slot.kind);
         let Some(kind) = held.as_mut().filter(|kind| kind.serial == learned.serial) else { return };
         if let Some(table) = &learned.table {
-            let mut tables = lock(&self.tables);
-            tables.push(Arc::downgrade(table));
-            self.tables_made.fetch_add(1, Relaxed);
-            self.has_tables.store(true, Relaxed);
+            self.register(table);
         }
         let has_new_table = learned.table.is_some();
         kind.learn(learned);
         self.set_busy(slot, kind.is_busy());
         self.kind_wants_walk.fetch_or(has_new_table, Release);
+    }
+
+    fn register(&self, table: &Arc<Table>) {
+        let mut tables = lock(&self.tables);
+        tables.push(Arc::downgrade(table));
+        self.tables_made.fetch_add(1, Relaxed);
+        self.has_tables.store(true, Relaxed);
+    }
+
+    /// Begins a kind anew, with a table that was learned elsewhere. It stays without one if there is no slot.
+    pub(super) fn adopt(&self, name: KindName, table: Arc<Table>) {
+        self.register(&table);
+        if let Some(slot) = self.slot_of(name.id) {
+            self.free(slot, &mut lock(&slot.kind));
+        }
+        let Some(slot) = self.claim(name) else { return };
+        if let Some(kind) = lock(&slot.kind).as_mut().filter(|kind| kind.id == name.id && kind.is_waiting()) {
+            kind.learn(Learned { kind: kind.id, serial: kind.serial, table: Some(table) });
+            self.set_busy(slot, true);
+        }
     }
 
     /// The tables that are alive.

@@ -8,6 +8,7 @@
 //! | `library` | which kinds a node knows, for all its shards |
 //! | `part` | when a key shrinks, and which keys stay plain |
 //! | `recent_uses` | whether a key is used again and again |
+//! | `refit` | which tables all loaded data would have got, whatever its order |
 //! | `walk` | the steps in the background: keys that are no longer in heavy use, and keys that came before their table |
 //!
 //! `storage/values/src/shrinking` has the shrunk forms, and `storage/phrases` the codec. With a storage engine nothing shrinks.
@@ -18,6 +19,7 @@ mod lesson;
 mod library;
 mod part;
 mod recent_uses;
+mod refit;
 #[cfg(test)]
 mod tests;
 mod walk;

@@ -255,6 +255,67 @@ fn unlike_lists_shrink_during_their_load_with_a_table_for_each_sort() {
     }
 }
 
+/// One of many sorts of records, which share few words.
+fn record_of_sort(sort: usize, number: usize) -> Vec<u8> {
+    let words = noise(sort).into_iter().map(|byte| b'a' + byte % 26);
+    words.chain(format!(" number {}", number * 7919).bytes()).collect()
+}
+
+impl Keyspace {
+    /// Returns the bytes before and after.
+    fn refit(&mut self) -> (usize, usize) {
+        let shards = std::slice::from_mut(&mut self.shard);
+        let before = self.layout.library.bytes_with(shards);
+        self.layout.library.refit(shards);
+        shards[0].audit().unwrap();
+        (before, self.layout.library.bytes_with(shards))
+    }
+}
+
+#[test]
+fn a_refit_serves_more_sorts_of_lists_than_a_load_has_tables_for() {
+    let mut keyspace = Keyspace::new();
+    let _loading = super::Loading::begin(keyspace.library());
+    let values_of = |sort| Vec::from_iter((0..2500).map(|number| record_of_sort(sort, number)));
+    for sort in 0..16 {
+        let list = List::of_items(values_of(sort).iter().map(Item::from), ListLimit::default());
+        keyspace.load(&format!("queue:{sort}"), Collection::List(list));
+    }
+    let (before, after) = keyspace.refit();
+    assert!(after < before / 2 && after < 16 * 2500 * 50, "{before} bytes have become {after}");
+    let key = keyspace.layout.hasher.key(b"queue:11");
+    let stored = keyspace.shard.database(0).get(&key).unwrap().plain_collection().unwrap();
+    let Collection::List(list) = &*stored else { panic!("it is a list") };
+    let mut elements = Vec::new();
+    list.for_each_from(0, ListEnd::Back, list.len(), |item| elements.push(item.to_vec()));
+    assert_eq!(elements, values_of(11));
+}
+
+#[test]
+fn a_refit_gives_each_of_many_small_kinds_its_table_and_leaves_noise_alone() {
+    let mut keyspace = Keyspace::new();
+    let _loading = super::Loading::begin(keyspace.library());
+    keyspace.fill(1, "blob", 0..5000, noise);
+    for kind in 0..12 {
+        keyspace.fill(0, &format!("small{kind}"), 0..4500, order);
+    }
+    keyspace.refit();
+    assert_eq!((keyspace.plain_keys(0, "small"), keyspace.plain_keys(1, "blob")), (0, 5000));
+    keyspace.fill(0, "small11", 4500..4600, order);
+    assert!(keyspace.plain_keys(0, "small") <= 1, "new keys get those tables too");
+    assert_eq!(keyspace.read("small11:7", 0), order(7));
+    let (before, after) = keyspace.refit();
+    assert_eq!(before, after);
+}
+
+#[test]
+fn a_kind_of_long_values_gets_its_table_within_two_megabytes() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "filler", 0..3000, noise);
+    keyspace.fill(0, "page", 0..40, |number| (number..number + 300).flat_map(order).collect());
+    assert_eq!(keyspace.library().figures().tables, 1);
+}
+
 #[test]
 fn a_table_that_fails_at_once_calls_for_no_walk() {
     let mut keyspace = Keyspace::new();

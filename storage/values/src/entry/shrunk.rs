@@ -148,7 +148,7 @@ impl<'a> ShrunkRef<'a> {
         self.number_at(0)
     }
 
-    fn key_length(self) -> usize {
+    pub fn key_length(self) -> usize {
         self.0.value_area()[2].into()
     }
 

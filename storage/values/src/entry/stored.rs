@@ -144,6 +144,18 @@ impl<'a> StoredRef<'a> {
         self.shrunk().map(|shrunk| (shrunk.table(), shrunk.elements().unwrap_or(shrunk.text_length())))
     }
 
+    /// The number of the plain bytes of its key and value, and of those that are stored. `None` unless it can shrink as a whole.
+    #[must_use]
+    pub fn shrinkable_lengths(self) -> Option<(usize, usize)> {
+        let Some(shrunk) = self.shrunk() else {
+            return self
+                .0
+                .with_shrinkable(|parts| Some(parts.key.len() + parts.text.len()))
+                .map(|plain| (plain, plain));
+        };
+        Some((shrunk.key_length() + shrunk.text_length(), self.0.key_length() + self.0.value_length()))
+    }
+
     /// The bytes that an expansion would decode.
     #[must_use]
     #[inline]

@@ -7,7 +7,7 @@ use super::ListEnd;
 use super::limit::ListLimit;
 use super::node::ListNode;
 use super::quicklist::Quicklist;
-use crate::shrinking::{Expansion, NodeShrinker};
+use crate::shrinking::{Expansion, NodeReviser, NodeShrinker};
 
 /// A change in the middle splits and merges nodes within this distance.
 const CHANGE_REACH: usize = 3;
@@ -103,6 +103,13 @@ impl Quicklist {
             self.recode(number + 1, |node| node.shrink(shrink));
             number + 1
         })
+    }
+
+    /// Offers all inner nodes to `revise`.
+    pub fn revise_nodes(&mut self, revise: &mut NodeReviser<'_>) {
+        for index in 1..self.nodes.len().saturating_sub(1) {
+            self.recode(index, |node| node.revise(revise));
+        }
     }
 
     fn recode(&mut self, index: usize, with: impl FnOnce(&mut ListNode)) {

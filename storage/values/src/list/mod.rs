@@ -21,7 +21,7 @@ use crate::packed::listpack::{Item, Listpack};
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::paged::PageTree;
 use crate::relocation::Relocation;
-use crate::shrinking::NodeShrinker;
+use crate::shrinking::{NodeReviser, NodeShrinker};
 use node::{NodeIter, position};
 use quicklist::{ListPosition, Quicklist};
 
@@ -85,6 +85,12 @@ impl List {
     pub(crate) fn shrink_node(&mut self, number: usize, shrink: &mut NodeShrinker<'_>) -> Option<usize> {
         let PackedForm::Large(list) = self.0.get_mut() else { return None };
         list.shrink_node(number, shrink)
+    }
+
+    pub(crate) fn revise_nodes(&mut self, revise: &mut NodeReviser<'_>) {
+        if let PackedForm::Large(list) = self.0.get_mut() {
+            list.revise_nodes(revise);
+        }
     }
 
     /// A list of packed nodes and large elements as a file has them, in order; empty nodes are left out.

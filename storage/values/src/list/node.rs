@@ -5,7 +5,7 @@
 use super::limit::ListLimit;
 use crate::codec::lzf;
 use crate::packed::listpack::{self, Item, Listpack};
-use crate::shrinking::{NodeShrinker, ShrunkNode};
+use crate::shrinking::{InnerNode, NodeReviser, NodeShrinker, ShrunkNode};
 use simurgh_extension::size_class;
 
 /// A node.
@@ -186,6 +186,18 @@ impl ListNode {
             && let Some(node) = shrink(self.stored_bytes())
         {
             self.put_compressed(CompressedForm::Shrunk(node));
+        }
+    }
+
+    /// Offers the node to `revise`, unless `list-compress-depth` has compressed it.
+    pub fn revise(&mut self, revise: &mut NodeReviser<'_>) {
+        let Body::Compressed(body) = &mut self.body else {
+            return self.shrink(&mut |text| revise(InnerNode::Plain(text)));
+        };
+        if let CompressedForm::Shrunk(node) = &mut body.form
+            && let Some(revised) = revise(InnerNode::Shrunk(node))
+        {
+            *node = revised;
         }
     }
 

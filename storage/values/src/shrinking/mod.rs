@@ -12,7 +12,7 @@ mod shape;
 mod table;
 
 pub(crate) use node::Expansion;
-pub use node::{NodeCursor, NodeShrinker, ShrunkNode};
+pub use node::{InnerNode, NodeCursor, NodeReviser, NodeShrinker, ShrunkNode};
 pub use shape::Shape;
 pub(crate) use table::with_scratch;
 pub use table::{Saving, Table};

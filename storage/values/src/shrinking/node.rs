@@ -4,6 +4,7 @@ use super::TEXT_BYTES_MAX;
 use super::table::{Saving, Table, with_scratch};
 use crate::collection::Collection;
 use simurgh_extension::size_class;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// The bytes of a node, coded.
@@ -16,6 +17,35 @@ pub struct ShrunkNode {
 
 /// Gives the shrunk form of a node's bytes, or `None` if they should stay plain.
 pub type NodeShrinker<'a> = dyn FnMut(&[u8]) -> Option<ShrunkNode> + 'a;
+
+/// An inner node, as it is stored.
+#[derive(Clone, Copy, Debug)]
+pub enum InnerNode<'a> {
+    Plain(&'a [u8]),
+    Shrunk(&'a ShrunkNode),
+}
+
+impl<'a> InnerNode<'a> {
+    /// The number of its plain bytes, and of those that are stored.
+    #[must_use]
+    pub fn lengths(self) -> (usize, usize) {
+        match self {
+            Self::Plain(text) => (text.len(), text.len()),
+            Self::Shrunk(node) => (node.length.into(), node.coded.len()),
+        }
+    }
+
+    #[must_use]
+    pub fn text(self) -> Cow<'a, [u8]> {
+        match self {
+            Self::Plain(text) => text.into(),
+            Self::Shrunk(node) => node.expand(<[u8]>::to_vec).into(),
+        }
+    }
+}
+
+/// Gives another form of the same bytes, or `None` if the node should stay as it is.
+pub type NodeReviser<'a> = dyn FnMut(InnerNode<'_>) -> Option<ShrunkNode> + 'a;
 
 /// Where a walk over the nodes of a collection goes on. It begins at 0.
 pub type NodeCursor = u128;
@@ -125,6 +155,15 @@ impl Collection {
         match self {
             Self::List(list) => list.shrink_closed_nodes(shrink),
             Self::Stream(stream) => stream.entries.shrink_closed_nodes(shrink),
+            Self::Hash(_) | Self::Set(_) | Self::SortedSet(_) | Self::Extension(_) => {}
+        }
+    }
+
+    /// Offers all inner nodes to `revise`, also the shrunk ones.
+    pub fn revise_nodes(&mut self, revise: &mut NodeReviser<'_>) {
+        match self {
+            Self::List(list) => list.revise_nodes(revise),
+            Self::Stream(stream) => stream.entries.revise_nodes(revise),
             Self::Hash(_) | Self::Set(_) | Self::SortedSet(_) | Self::Extension(_) => {}
         }
     }

@@ -14,7 +14,7 @@ use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack};
 use crate::paged::{Leaf, PageTree, Place};
 use crate::relocation::Relocation;
-use crate::shrinking::{Expansion, NodeCursor, NodeShrinker};
+use crate::shrinking::{Expansion, NodeCursor, NodeReviser, NodeShrinker};
 use simurgh_protocol::config::Packing;
 use std::collections::BTreeMap;
 
@@ -153,6 +153,16 @@ impl Entries {
         node.shrink(shrink);
         self.bytes += node.bytes();
         cursor_behind(*id)
+    }
+
+    /// Offers all inner nodes to `revise`.
+    pub(crate) fn revise_nodes(&mut self, revise: &mut NodeReviser<'_>) {
+        self.last_read.forget();
+        for node in self.nodes.values_mut().skip(1).rev().skip(PLAIN_LAST_NODES) {
+            self.bytes -= node.bytes();
+            node.revise(revise);
+            self.bytes += node.bytes();
+        }
     }
 
     /// How many there are.

@@ -3,7 +3,7 @@
 use super::id::StreamId;
 use super::node;
 use crate::packed::listpack::Listpack;
-use crate::shrinking::{NodeShrinker, ShrunkNode};
+use crate::shrinking::{InnerNode, NodeReviser, NodeShrinker, ShrunkNode};
 use simurgh_extension::size_class;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -58,6 +58,13 @@ impl StoredNode {
         }
         let Self::Plain(list) = self else { unreachable!("it was expanded just now") };
         list
+    }
+
+    pub fn revise(&mut self, revise: &mut NodeReviser<'_>) {
+        let Self::Shrunk(shrunk) = self else { return self.shrink(&mut |text| revise(InnerNode::Plain(text))) };
+        if let Some(revised) = revise(InnerNode::Shrunk(&shrunk.node)) {
+            shrunk.node = revised;
+        }
     }
 
     /// Offers a plain node to `shrink`.

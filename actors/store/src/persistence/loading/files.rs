@@ -7,6 +7,7 @@ use super::attachment::attach_root;
 use super::definitions::PendingDefinitions;
 use super::delay::LoadDelay;
 use super::origin::StreamOrigin;
+use super::refit::{LoadStage, RefitRule};
 use super::scripts::ReplayedScripts;
 use super::skipped::RecordPlace;
 use super::{Appended, KeySet, LoadContext, RecoveryError, WorkerPool, disk_error, length_of};
@@ -18,6 +19,7 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::number::parse_i64;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile};
 use simurgh_storage::aof::seal::Sealer;
@@ -99,6 +101,7 @@ pub struct Loader<'a> {
     /// With a storage engine, about how much memory the keys since the last spill take. `None` if they must stay in memory.
     unspilled_bytes: Option<usize>,
     sorting: Option<sorting::Sorting>,
+    refits: RefitRule,
 }
 
 impl<'a> Loader<'a> {
@@ -109,9 +112,11 @@ impl<'a> Loader<'a> {
         let workers = context.live.config.thread_count(core::available_cores(), container_bytes);
         let mut pool = WorkerPool::start(&context, workers)?;
         pool.deal_out(shards).await?;
+        let refits = RefitRule::new(store.memory.startup_bytes(), context.live.config.max_memory_bytes as usize);
         Ok(Self {
             pool,
             store,
+            refits,
             context,
             scripts: ReplayedScripts::default(),
             done_bytes: 0,
@@ -135,7 +140,7 @@ impl<'a> Loader<'a> {
 
     /// Waits for the workers and returns the result.
     pub async fn finish(mut self) -> Result<LoadedData, RecoveryError> {
-        let mut shards = self.pool.gather().await?;
+        let mut shards = self.gather_fitted(LoadStage::Ended).await?;
         shards.iter_mut().for_each(simurgh_storage::Shard::page_changed_keys);
         let verdict = self.context.skipped.judge(Accepted::by(&self.context.live.settings))?;
         self.context.copy.complete();
@@ -256,6 +261,26 @@ impl<'a> Loader<'a> {
         self.pool.deal_out(shards).await
     }
 
+    /// Takes the shards from the workers, after a refit if they have come out too large.
+    async fn gather_fitted(&mut self, stage: LoadStage) -> Result<Vec<Shard>, RecoveryError> {
+        let (shards, layout) = (self.pool.gather().await?, &self.context.layout);
+        let before = layout.library.bytes_with(&shards);
+        let is_due = self.refits.is_due(before, stage) || (layout.library.is_eager() && stage == LoadStage::Ended);
+        if !is_due || !layout.library.is_on() || layout.tier.is_some() {
+            return Ok(shards);
+        }
+        let shards = self.pool.refit(shards).await?;
+        let after = layout.library.bytes_with(&shards);
+        tracing::debug!(before, after, "shrunk the loaded data anew");
+        self.refits.note_refit(before, after);
+        Ok(shards)
+    }
+
+    async fn fit(&mut self, stage: LoadStage) -> Result<(), RecoveryError> {
+        let shards = self.gather_fitted(stage).await?;
+        self.pool.deal_out(shards).await
+    }
+
     /// Loads an RDB file of `length` bytes, or an RDB preamble. Returns where it ends.
     pub async fn load_rdb(&mut self, path: &str, length: u64) -> Result<u64, RecoveryError> {
         let (mut reader, shared, mut read) = (self.begin_rdb().await?, path.into(), 0);
@@ -338,6 +363,9 @@ impl<'a> Loader<'a> {
                             self.pool.insert_huge(huge, reader.take_read_bytes(), path).await?;
                         }
                         self.spill_after(bytes).await?;
+                        if self.refits.count(bytes.saturating_add(KEY_MEMORY_BYTES)) {
+                            Box::pin(self.fit(LoadStage::Midway)).await?;
+                        }
                     }
                     if is_new_key {
                         keys += 1;
@@ -375,9 +403,15 @@ impl<'a> Loader<'a> {
                 // A script that does not load is reported by the EVALSHA that needs it.
                 b"lua" => drop(self.scripts.load(value)),
                 CATALOG_FIELD => self.definitions.take_catalog(value, path)?,
+                b"used-mem" => self.refits.set_source_bytes(parse_i64(value).unwrap_or(0).try_into().unwrap_or(0)),
                 name => self.origin.note_aux(name, value),
             },
-            RdbItem::Key { .. } | RdbItem::End => {}
+            RdbItem::End => {
+                Box::pin(self.fit(LoadStage::Ended)).await?;
+                // The records that follow may add data.
+                self.refits.set_source_bytes(0);
+            }
+            RdbItem::Key { .. } => {}
         }
         Ok(())
     }

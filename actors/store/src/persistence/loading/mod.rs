@@ -13,6 +13,7 @@
 //! | `attachment` | takes the keys of an engine's checkpoint |
 //! | `pool` | the workers' batches and queues |
 //! | `worker` | builds entries, runs records |
+//! | `refit` | when data that has come out too large is shrunk anew |
 //! | `cache` | drops the cold keys that records have read |
 //! | `origin` | where the loaded data stands in the change stream |
 //! | `scripts` | runs the scripts that Redis before 7.0 wrote into its files |
@@ -35,6 +36,7 @@ mod files;
 mod origin;
 mod pool;
 mod progress;
+mod refit;
 mod scripts;
 mod skipped;
 mod worker;

@@ -107,6 +107,13 @@ impl WorkerPool {
         Ok(shards)
     }
 
+    /// Lets a worker make a refit of the gathered shards. The reader's thread must go on answering.
+    pub(super) async fn refit(&mut self, shards: Vec<Shard>) -> Result<Vec<Shard>, RecoveryError> {
+        let (answer, refitted) = oneshot::channel();
+        self.send(0, WorkerMessage::Refit(shards, answer)).await?;
+        refitted.await.map_err(|_| self.take_failure())
+    }
+
     /// Returns the shards to the workers if the reader has them.
     pub async fn resume(&mut self) -> Result<(), RecoveryError> {
         if self.alone.is_some() {

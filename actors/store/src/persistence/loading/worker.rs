@@ -37,6 +37,8 @@ pub(super) enum WorkerMessage {
     Expect { database: usize, keys: usize },
     /// Hand the shards over.
     Lend(oneshot::Sender<Vec<Shard>>),
+    /// Shrink the data of all these shards anew, and hand them back.
+    Refit(Vec<Shard>, oneshot::Sender<Vec<Shard>>),
     /// Take these shards.
     Return(Vec<Shard>),
 }
@@ -165,6 +167,10 @@ impl LoadWorker {
             WorkerMessage::Expect { database, keys } => self.expect(database, keys),
             // The receiver is gone if loading has ended meanwhile.
             WorkerMessage::Lend(answer) => _ = answer.send(std::mem::take(&mut self.share.shards)),
+            WorkerMessage::Refit(mut shards, answer) => {
+                self.context.layout.library.refit(&mut shards);
+                let _ = answer.send(shards);
+            }
             WorkerMessage::Return(shards) => self.take(shards),
         }
         self.share.shards.iter_mut().for_each(Shard::shrink_early_keys);
