@@ -1,7 +1,7 @@
 //! The stored folders from `tests/format-4` to `tests/format-13` open whole.
 
 use super::operator::*;
-use simurgh_tests::kit::{connect, info_number, wait_for_info, wait_for_reply};
+use simurgh_tests::kit::{connect, info_number, wait_for_info, wait_for_reply, wait_until};
 use simurgh_tests::server::{Server, free_address, repository};
 use std::fs::File;
 
@@ -186,6 +186,13 @@ fn a_group_of_format_13_opens_whole() {
     let contents = [("GET text", "one"), ("AUTH app new", "OK")];
     let server = open_whole("format-13/group", "--user app on >old ~* +@read", &contents);
     assert!(!server.has_logged("this node's files have other ones"), "{}", server.whole_log());
+}
+
+#[test]
+fn a_boot_mark_of_format_13_is_taken_for_an_earlier_boot() {
+    let server = open_whole("format-13/killed", "--cluster-enabled yes", &[("GET text", "one")]);
+    let mark = server.folder().join("cluster/boot-00000000-0000-4000-8000-000000000000");
+    wait_until("the node has caught up, and removes the mark", || !mark.exists());
 }
 
 fn assert_whole_after_start(server: &mut Server) {
