@@ -23,9 +23,10 @@ pub(super) const FIRST_WAIT_BYTES: usize = 384 << 10;
 pub(super) const ALWAYS_COUNTED_BYTES: usize = 3 << 10;
 /// Beside a kind with so many plain bytes, a sample is small.
 const LARGE_BYTES: usize = 1 << 20;
-/// A resting table is tried on so many bytes of some keys. It wakes when so many of them in a row suit it.
+/// A resting table is tried on so many bytes of the counted keys, and until one suits it only on one in so many of those. It wakes when
+/// so many in a row suit it.
 const PROBED_BYTES: usize = 128;
-const PROBED_SHARE: usize = 4 * COUNTED_SHARE;
+const PROBED_SHARE: usize = 16;
 const WAKING_KEYS: u32 = 8;
 /// A table that does well is compared with a new one after so many bytes, and then less and less often.
 const REVIEW_WAIT_BYTES: usize = 64 << 20;
@@ -237,7 +238,8 @@ impl Kind {
     /// Wakes a resting table once keys suit it again. A burst of other data then costs no lesson.
     fn probe(&mut self, offer: &Offer<'_>) {
         let Some((table, suiting)) = self.table.as_ref().zip(self.rest) else { return };
-        if !offer.is_always_counted() && !is_one_in(PROBED_SHARE, offer.identity) {
+        let share = PROBED_SHARE * if offer.is_always_counted() { 1 } else { COUNTED_SHARE };
+        if suiting == 0 && !is_one_in(share, offer.identity) {
             return;
         }
         let text = if offer.text.len() > offer.key.len() { offer.text } else { offer.key };

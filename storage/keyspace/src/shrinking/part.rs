@@ -26,6 +26,8 @@ const WARMING_USES: u32 = 16;
 const WARM_KEY_BYTES: usize = 40;
 /// A whole list or stream that has come at once gets so many nodes shrunk in the same hold, and the rest in a walk.
 const NODES_AT_ONCE: usize = 16;
+/// A shorter string may be only the start of one that further commands build.
+const LONG_STRING_BYTES: usize = 256;
 
 /// A key that stays plain.
 struct WarmKey {
@@ -164,11 +166,22 @@ impl Database {
         if entry.collection().is_some_and(|collection| collection.has_nodes()) {
             self.note_new_nodes(entry.memory());
         }
-        let is_pending = self.shrinks() && self.is_wanted(entry, hash);
+        let is_pending = self.shrinks() && self.is_wanted(entry, hash) && !self.count_at_once(entry, hash);
         if is_pending {
             self.make_pending(hash, None);
         }
         is_pending
+    }
+
+    /// While no kind would shrink it, a long string is only counted, and that costs no cache miss now. Returns whether it was.
+    fn count_at_once(&self, entry: EntryRef<'_>, hash: u64) -> bool {
+        let only_counts =
+            self.shrinker.library().is_some_and(|library| !library.has_busy_kinds() && !library.is_eager());
+        let is_counted = only_counts && entry.collection().is_none() && entry.memory() >= LONG_STRING_BYTES;
+        if is_counted {
+            drop(self.shrinker.shrunk_form(entry, hash, true));
+        }
+        is_counted
     }
 
     /// A whole list or stream has come at once. No further key may ever follow it.
