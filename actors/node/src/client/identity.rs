@@ -5,7 +5,6 @@ use crate::access::audit_line::AuditLine;
 use crate::access::log::{Attempt, logged_name};
 use crate::access::member::{MemberLogin, UNKNOWN_MEMBER, accepted_secrets};
 use crate::client::session::{Close, Session};
-use crate::registry::inbox::ConnectionMessage;
 use crate::registry::line::line;
 use simurgh_cluster::group::PeerTicket;
 use simurgh_kernel::net::tls::CertificateFacts;
@@ -70,10 +69,6 @@ fn sign_in_member(session: &mut Session, password: &[u8]) -> Result<(), CommandE
     }
     let login = login.filter(|login| login.is_vetted(&session.node.group)).ok_or(CommandError::Text(UNKNOWN_MEMBER))?;
     session.shared.member.get_or_init(|| login);
-    // A light load gathers on the first core. With the links there too, a round trip wakes no other thread.
-    if session.shared.core() != 0 {
-        session.shared.inbox.send(ConnectionMessage::Move(0));
-    }
     if login.has_secret { session.sign_in(MEMBER_USER.clone(), "group-secret") } else { Ok(()) }
 }
 
