@@ -124,8 +124,8 @@ pub(super) fn prefetch_in<'a>(session: &Session, hashes: &[u64], shard: impl Fn(
             chained &= chained - 1;
             hints[index].prefetch_entry(hashes[index]);
         }
-        // Data that is too small to shrink mostly lies in the cache, where a further round would only cost time.
-        if layout.library.has_tables() {
+        // Only a shrunk value is read as soon as its key is. For other data, a further round would only cost time.
+        if layout.library.has_busy_kinds() {
             hints.iter().zip(hashes).for_each(|(hint, &hash)| hint.prefetch_value(hash));
         }
     }
