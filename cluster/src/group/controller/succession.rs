@@ -100,7 +100,8 @@ impl GroupController {
         if self.switchovers.is_full() {
             return Err("too many switchovers are waiting".to_owned());
         }
-        if election.is_none() && !could_elect(&self.local) {
+        // A forced election that cannot end would also stop the reads that the primary still serves.
+        if (election.is_none() || !self.local.is_down(primary)) && !could_elect(&self.local) {
             return Err("too few nodes can write to their disks for an election. See GROUP STATUS".to_owned());
         }
         // A member whose primary has just died is not online, and may still force an election.

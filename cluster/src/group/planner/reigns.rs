@@ -311,14 +311,20 @@ impl ReignPlanner<'_> {
                 && member.link.is_some()
                 && self.beacon(primary).is_some_and(|own| !own.may_lead_alone && own.synced <= member.synced)
         };
+        let has_stalled = |node: &NodeId, ms: u64| {
+            let link = self.beacon(*node).and_then(|beacon| beacon.link);
+            link.is_some_and(|link| !is_busy && link.stalled_ms.max(silent_ms(link)) > ms)
+        };
+        // Members that stall together go together. Otherwise the next epoch would wait as long again, and without a lease.
+        let drops_one = self.has_replicated_rules() && current.iter().any(|node| has_stalled(node, patience_ms));
+        let patience_ms = if drops_one { patience_ms / 2 } else { patience_ms };
         let is_useless = |node: &NodeId| {
             planted!(EndlessPatience, return false);
-            let link = self.beacon(*node).and_then(|beacon| beacon.link);
             silent.contains(node)
                 || self.is_cut_off(primary)
                 || self.has_lost_writes(*node)
                 || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy() && !may_fail_alike(beacon))
-                || link.is_some_and(|link| !is_busy && link.stalled_ms.max(silent_ms(link)) > patience_ms)
+                || has_stalled(node, patience_ms)
         };
         let may_go_alone = self.may_go_alone(primary);
         let is_wanted = |node: &NodeId| {

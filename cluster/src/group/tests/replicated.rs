@@ -140,3 +140,25 @@ fn a_switchover_waits_for_the_late_promise_of_its_target() {
     cluster.run(2000);
     assert!(cluster.view(1).is_electing);
 }
+
+#[test]
+fn members_that_stall_together_are_dropped_together() {
+    let mut cluster = with_two_replicas(GroupDurability::Replicated);
+    for member in [1, 7] {
+        cluster.cuts.extend([[0, member]]);
+        cluster.run(5 * TICK_MS);
+    }
+    cluster.until("the members change", |it| it.view(0).members < 3);
+    assert_eq!((cluster.view(0).members, cluster.leads(0)), (1, true));
+}
+
+#[test]
+fn no_election_is_forced_that_full_disks_would_keep_open() {
+    for accepts_loss in [false, true] {
+        let mut cluster = with_two_replicas(GroupDurability::Replicated);
+        [0, 1].into_iter().for_each(|node| cluster.nodes[node].data.hindrance = Some(Hindrance::LogFails));
+        cluster.run(1000);
+        let refusal = cluster.order(7, Order::TakeOver(Some(MapChange::Elect { accepts_loss }))).unwrap_err();
+        assert!(refusal.contains("too few nodes can write") && cluster.leads(0), "{refusal}");
+    }
+}
