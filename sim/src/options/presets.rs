@@ -66,7 +66,7 @@ fn needs_of(mistake: Mistake) -> &'static str {
         | Mistake::EarlySuccessor
         | Mistake::NoDriftMargin => "group added:replicated",
         Mistake::UnagreedSingleCopy => "cluster added:replicated",
-        Mistake::EndlessPatience => "cluster lasting=frozen added:replicated",
+        Mistake::EndlessPatience => "cluster lasting=broken-links added:replicated",
         Mistake::NamesForgotten => "group lasting=dead added:names",
         Mistake::CopyDialsOriginal => "group added:twin",
         Mistake::TailNotSent => "cluster",

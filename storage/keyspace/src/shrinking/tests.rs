@@ -312,7 +312,7 @@ fn a_refit_gives_each_of_many_small_kinds_its_table_and_leaves_noise_alone() {
 fn a_kind_of_long_values_gets_its_table_within_two_megabytes() {
     let mut keyspace = Keyspace::new();
     keyspace.fill(0, "filler", 0..3000, noise);
-    keyspace.fill(0, "page", 0..40, |number| (number..number + 300).flat_map(order).collect());
+    keyspace.fill(0, "page", 0..43, |number| (number..number + 300).flat_map(order).collect());
     assert_eq!(keyspace.library().figures().tables, 1);
 }
 
