@@ -16,6 +16,7 @@ use simurgh_kernel::{core, time};
 use simurgh_log::{LogEvent, LogProgress, Pacer, StreamHead, Wish};
 use simurgh_protocol::config::{Config, GroupDurability};
 use simurgh_store::news::Topic;
+use std::pin::pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -137,7 +138,7 @@ impl ReplicaLink<'_> {
                 }
             }
             if bytes.len() < FULL_FRAME_BYTES && self.is_spare(claim) {
-                self.wait(time::sleep(SPARE_REST)).await?;
+                self.rest_while_spare(claim).await?;
             }
             // Lets this core's clients run, so that one frame carries all their changes.
             core::yield_now().await;
@@ -158,6 +159,12 @@ impl ReplicaLink<'_> {
         store.log().status().durability.waits_for_members()
             && store.log().is_spare(claim.node)
             && !store.acks().are_awaited()
+    }
+
+    /// The answer to the last frame may make the member a needed one, and commits then wait for this link.
+    async fn rest_while_spare(&mut self, claim: MemberClaim) -> Result<(), LinkError> {
+        let mut rest = pin!(time::sleep(SPARE_REST));
+        self.poll_with(|link, cx| if link.is_spare(claim) { rest.as_mut().poll(cx) } else { Poll::Ready(()) }).await
     }
 
     /// Ready with the stream's head if there are new bytes, and without if only a round or a sync is asked for. One round is under way at a
