@@ -236,7 +236,8 @@ fn unlike_lists_small_kinds_and_long_values_restart_in_their_former_size() {
     let lists = |number| ["RPUSH".to_owned(), format!("queue:{}", number % 20), text(number % 20, number)];
     let kinds = |number| ["SET".to_owned(), format!("tenant{}:{number}", number / 3000), text(0, number)];
     let pages = |number| ["SET".to_owned(), format!("site{}:{number}", number % 10), long_text(number % 10, number)];
-    let writers: [(u64, &dyn Fn(u64) -> [String; 3]); 3] = [(150_000, &lists), (120_000, &kinds), (1400, &pages)];
+    type Writer<'a> = &'a dyn Fn(u64) -> [String; 3];
+    let writers: [(u64, Writer<'_>); 3] = [(150_000, &lists), (120_000, &kinds), (1400, &pages)];
     for (count, request_of) in writers {
         let mut server = start(&[]);
         let mut client = connect(&server);

@@ -178,8 +178,9 @@ impl Database {
         let only_counts =
             self.shrinker.library().is_some_and(|library| !library.has_busy_kinds() && !library.is_eager());
         let is_counted = only_counts && entry.collection().is_none() && entry.memory() >= LONG_STRING_BYTES;
-        if is_counted {
-            drop(self.shrinker.shrunk_form(entry, hash, true));
+        // A table may have come just now. The walk that it calls for finds this key.
+        if is_counted && let Some(unused) = self.shrinker.shrunk_form(entry, hash, true) {
+            unused.free();
         }
         is_counted
     }

@@ -175,8 +175,10 @@ impl Database {
                 let plain = expanded.view();
                 plain.with_shrinkable(|parts| plain.to_shrunk(parts, table.clone(), Saving::Worthwhile))
             };
-            if let Some(recoded) = recoded.filter(|recoded| recoded.view().memory() < found.stored().memory()) {
-                found.recode(|entry| entry.become_other(recoded));
+            match recoded {
+                Some(larger) if larger.view().memory() >= found.stored().memory() => larger.free(),
+                Some(smaller) => found.recode(|entry| entry.become_other(smaller)),
+                None => {}
             }
         }
         for (name, key) in with_nodes {

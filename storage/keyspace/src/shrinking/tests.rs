@@ -309,6 +309,17 @@ fn a_refit_gives_each_of_many_small_kinds_its_table_and_leaves_noise_alone() {
 }
 
 #[test]
+fn a_refit_that_gains_nothing_leaves_no_table_behind() {
+    let mut keyspace = Keyspace::new();
+    keyspace.fill(0, "order", 0..ENOUGH, order);
+    keyspace.library().set_mode(Shrinking::Eager);
+    keyspace.refit();
+    keyspace.refit();
+    keyspace.shard.flush_database(0);
+    assert_eq!(keyspace.library().figures(), super::LibraryFigures::default());
+}
+
+#[test]
 fn a_kind_of_long_values_gets_its_table_within_two_megabytes() {
     let mut keyspace = Keyspace::new();
     keyspace.fill(0, "filler", 0..3000, noise);
