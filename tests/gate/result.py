@@ -14,6 +14,7 @@ _NAMES_A_FAILURE = re.compile(
     r"|^\|.*\| FAILED"  # a row of a table
     r"|: replay with `|: not found by |without an excuse: \[\""  # the simulator
 )
+_BEGINS_A_PANIC = re.compile(r"^thread '.*' .*panicked at .*:$")
 _LAST_LINES = 5
 
 
@@ -38,10 +39,14 @@ class Result:
         return [line for line in self.lines if line.startswith(mark)]
 
     def failures(self) -> list[str]:
-        """The lines that name the failed tests, or else the end of the log."""
+        """The lines that name the failed tests and their panics, or else the end of the log."""
         if not self.failed:
             return []
-        named = [line.strip() for line in self.lines if _NAMES_A_FAILURE.search(line)]
+        named = [
+            line.strip()
+            for before, line in zip(["", *self.lines], self.lines, strict=False)
+            if _NAMES_A_FAILURE.search(line) or _BEGINS_A_PANIC.search(before)
+        ]
         return list(dict.fromkeys(named)) or self.lines[-_LAST_LINES:]
 
 

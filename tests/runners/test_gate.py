@@ -85,6 +85,12 @@ def test_the_summary_names_each_failure_and_counts_second_attempts(capsys: pytes
     assert capsys.readouterr().out.splitlines()[-len(ending) :] == ending
 
 
+def test_a_failure_comes_with_the_message_of_its_panic() -> None:
+    lines = "test a ... FAILED\\nthread 'a' (7) panicked at a.rs:1:2:\\n9 bytes\\nnote: more\\n0 passed, 1 failed"
+    (result,) = run(counting(f'printf "{lines}\\n"'))
+    assert result.failures() == ["test a ... FAILED", "9 bytes"]
+
+
 def test_a_stage_is_killed_at_its_deadline_and_the_next_has_its_own() -> None:
     hanging = replace(counting("echo 3 passed, 0 failed; sleep 600"), width=Lane.SERVERS.width)
     killed, later = run(hanging, stub("later", "sleep 0.1"), seconds=3)

@@ -57,18 +57,19 @@ fn a_compressed_list_is_smaller_and_reads_the_same_after_a_reload() {
 fn small_databases_take_little_memory_in_many_shards() {
     // What the caches of the threads hold counts as used, and depends on which of them have run.
     let without_caches = ["env", "_RJEM_MALLOC_CONF=tcache:false"];
-    let options = ["--threads", "16", "--appendonly", "no", "--enable-debug-command", "yes"];
+    // The node's own work takes up to a megabyte meanwhile, and more on a slow machine. So many databases make that small.
+    let options = ["--threads", "16", "--databases", "76", "--appendonly", "no", "--enable-debug-command", "yes"];
     let server = Server::start_wrapped(&Program::Ours, &options, &without_caches).unwrap();
     let mut client = connect(&server);
     // The other sections of INFO keep figures for each database.
     let used = |client: &mut TestClient| info_field(&ask(client, "INFO memory"), "used_memory").parse::<u64>().unwrap();
     let empty = used(&mut client);
-    for database in 1..16 {
+    for database in 1..76 {
         ask_ok(&mut client, &format!("SELECT {database}"));
         ask_ok(&mut client, "DEBUG POPULATE 1000 key 20");
     }
     let grown = used(&mut client).saturating_sub(empty);
-    assert!(grown < 6 << 20, "15,000 short keys take {grown} bytes");
+    assert!(grown < 30 << 20, "75,000 short keys take {grown} bytes");
     assert_has(&ask(&mut client, "INFO keysizes"), "db15_distrib_strings_sizes:16=1000");
     assert_has(&ask(&mut client, "INFO keyspace"), "db15:keys=1000,");
 }
