@@ -65,7 +65,7 @@ impl Hindrance {
         matches!(self, Self::LogFails | Self::SnapshotFails)
     }
 
-    /// Whether the node can sync neither a promise nor a record.
+    /// Whether the node can sync no record.
     pub(super) fn stops_disk(self) -> bool {
         matches!(self, Self::LogFails | Self::LogHangs)
     }

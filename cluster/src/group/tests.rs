@@ -255,7 +255,8 @@ impl TestGroup {
     fn assign(&mut self, index: usize, assignment: Assignment) {
         let end = self.nodes[index].data.synced;
         match assignment.duty {
-            Duty::Promise { .. } if self.nodes[index].is_stalled || !self.has_sound_disk(index) => {}
+            Duty::Promise { .. } if self.nodes[index].is_stalled => {}
+            Duty::Promise { .. } if self.nodes[index].data.hindrance == Some(Hindrance::LogHangs) => {}
             Duty::Promise { epoch } => self.queue.push_back((index, GroupEvent::LogSettled { epoch, end })),
             Duty::Lead { epoch, successor: Some(_), .. } if self.commits(index) || self.has_sound_disk(index) => {
                 self.queue.push_back((index, GroupEvent::SuccessorCaughtUp { epoch }));

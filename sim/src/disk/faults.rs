@@ -23,6 +23,8 @@ pub struct DiskFaults {
     pub is_copy_on_write: bool,
     /// A snapshot does not fit, although the slowly growing log does.
     pub lacks_snapshot_room: bool,
+    /// A group's state always fits, as if no other writer ever took the room of its reserve.
+    pub has_state_room: bool,
 }
 
 /// When a disk first failed in one life of its server.
@@ -47,6 +49,7 @@ impl Default for DiskFaults {
             capacity: usize::MAX,
             is_copy_on_write: false,
             lacks_snapshot_room: false,
+            has_state_room: false,
         }
     }
 }

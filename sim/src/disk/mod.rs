@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use simurgh_cluster::group::GROUP_FOLDER;
 use simurgh_kernel::disk::{DirectoryLock, Disk, LogFile, Operation, transfer};
 use simurgh_protocol::rarely;
 
@@ -266,8 +267,11 @@ impl DiskState {
 
     /// By how many bytes this file can grow.
     fn room_in(&self, file: Inode) -> usize {
-        let is_snapshot = |(path, inode): (String, Inode)| inode == file && path.ends_with("dump.rdb");
-        if self.faults.lacks_snapshot_room && self.names.all().any(is_snapshot) { 0 } else { self.room() }
+        let has_name = |suits: fn(&str) -> bool| self.names.all().any(|(path, inode)| inode == file && suits(&path));
+        if self.faults.has_state_room && has_name(|path| parent(path).ends_with(GROUP_FOLDER)) {
+            return usize::MAX;
+        }
+        if self.faults.lacks_snapshot_room && has_name(|path| path.ends_with("dump.rdb")) { 0 } else { self.room() }
     }
 
     fn create(&mut self, path: &str) -> io::Result<Inode> {

@@ -264,7 +264,7 @@ impl GroupSteps {
         let faults = match self.random.below(5) {
             0 => DiskFaults { write_fails_one_in: 3, ..calm },
             1 => DiskFaults { sync_fails_one_in: 4, read_fails_one_in: 5, ..calm },
-            2 => DiskFaults { capacity: 0, ..calm },
+            2 => DiskFaults { capacity: 0, has_state_room: self.world.options.seed.is_multiple_of(2), ..calm },
             _ => DiskFaults { stall_one_in: 2, stall_ms_max: *self.random.pick(&[50, 700]), ..calm },
         };
         self.set_disk_faults(node, faults);

@@ -23,8 +23,9 @@ impl SimWorld {
         let touches = |from, to| from == node || to == node;
         match fault {
             LastingFault::Frozen => place.machine.pause(),
-            LastingFault::FullDisk => {
-                place.platter.set_faults(DiskFaults { is_copy_on_write: true, capacity: 0, ..DiskFaults::default() });
+            LastingFault::FullDisk | LastingFault::FullDisks => {
+                let full = DiskFaults { is_copy_on_write: true, capacity: 0, ..DiskFaults::default() };
+                place.platter.set_faults(DiskFaults { has_state_room: fault == LastingFault::FullDisks, ..full });
             }
             LastingFault::SlowDisk => place.platter.set_sync_time(SLOW_SYNC),
             LastingFault::HangingDisk => place.platter.hang(),

@@ -87,19 +87,23 @@ impl DutyKeeper {
     }
 
     /// Reports the log's end once a restart would find it. The log stands still, because the node neither leads nor follows.
+    ///
+    /// A node whose file fails reports the end that it has in memory. It has acknowledged nothing beyond that, which is all that another
+    /// winner needs to know. If it wins itself, its epoch commits only through the files of others.
     fn promise(&mut self, role: &Arc<RoleHandles>, id: NodeId, epoch: u64) {
         let head = role.log.stream().marked_head;
         let position = head.map_or(0, |head| head.file_position);
         role.log.want(CORE, Wish::MarkSynced(position));
-        let is_synced = move |role: &RoleHandles| {
+        let is_settled = move |role: &RoleHandles| {
             let is_synced = role.log.kept(Promise::Synced) >= position && role.log.status().stage.is_as_promised();
-            if is_synced {
+            let is_settled = is_synced || role.health.does_log_fail();
+            if is_settled {
                 sim_hooks::report_fact(|| GroupFact::Promised { node: id, epoch });
             }
-            is_synced
+            is_settled
         };
         let end = head.as_ref().and_then(StreamHead::place);
-        self.report_when(role, is_synced, GroupEvent::LogSettled { epoch, end });
+        self.report_when(role, is_settled, GroupEvent::LogSettled { epoch, end });
     }
 
     /// Holds writes back, and reports when the successor and a majority have them all.

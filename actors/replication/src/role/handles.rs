@@ -10,8 +10,8 @@ use simurgh_store::control::group::GroupHandle;
 use simurgh_store::control::pause::Pause;
 use simurgh_store::control::shutdown::Shutdown;
 use simurgh_store::news::News;
-use simurgh_store::persistence::Replacement;
 use simurgh_store::persistence::manifest_file::AofFiles;
+use simurgh_store::persistence::{DataHealth, Replacement};
 use simurgh_store::role::{AckRequests, Replication};
 use simurgh_store::shard::ShardMailbox;
 use std::sync::Arc;
@@ -31,6 +31,7 @@ pub(crate) struct RoleHandles {
     pub(super) is_cluster: bool,
     pub(super) acks: Arc<AckRequests>,
     pub(super) replacement: Arc<Replacement>,
+    pub(super) health: DataHealth,
     /// Only to note where the append-only file ends.
     pub(super) files: Arc<AofFiles>,
     pub(super) shutdown: Arc<Shutdown>,
@@ -53,6 +54,7 @@ impl RoleHandles {
             is_cluster: store.layout().hasher.is_for_cluster(),
             acks: store.acks().clone(),
             replacement: store.replacement().clone(),
+            health: DataHealth::of(store),
             files: store.files().clone(),
             shutdown: store.shutdown().clone(),
         }

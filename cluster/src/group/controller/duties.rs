@@ -223,13 +223,14 @@ fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -
 pub(super) fn could_elect(local: &LocalNode) -> bool {
     let (Ok(reign), Some(voters)) = (local.membership.reign(), local.membership.voters()) else { return false };
     let can_write = |node: &&NodeId| !local.hindrance_of(**node).is_some_and(Hindrance::stops_disk);
-    // A full disk has a reserve for votes.
+    // A full disk has a reserve for votes, and a promise needs no room.
     let can_vote = |node: &&NodeId| local.hindrance_of(**node) != Some(Hindrance::LogHangs);
     let is_up = |node: &&NodeId| !local.is_down(**node);
     let (members, sound) = (reign.members.len(), reign.members.iter().filter(can_write).filter(is_up).count());
     let has_votes = voters.iter().filter(can_vote).filter(is_up).count() >= majority_of(voters.len());
-    let has_promises = sound + local.copies_needed(members) > members;
-    let would_commit = sound >= majority_of(members) || local.shape().may_go_alone();
+    let has_promises =
+        reign.members.iter().filter(can_vote).filter(is_up).count() + local.copies_needed(members) > members;
+    let would_commit = sound >= majority_of(members) || (sound > 0 && local.shape().may_go_alone());
     // Where no disk is in trouble, the election ends once the missing nodes are back.
     let are_disks_sound =
         reign.members.iter().all(|node| can_write(&node)) && voters.iter().all(|node| can_vote(&node));

@@ -153,10 +153,23 @@ fn members_that_stall_together_are_dropped_together() {
 }
 
 #[test]
-fn no_election_is_forced_that_full_disks_would_keep_open() {
+fn the_last_disk_with_room_takes_over_from_a_full_or_dead_primary() {
+    for is_primary_dead in [false, true] {
+        let mut cluster = with_two_replicas(GroupDurability::Replicated);
+        let (full, sound) = (1, 7);
+        [0, full].into_iter().for_each(|node| cluster.nodes[node].data.hindrance = Some(Hindrance::LogFails));
+        if is_primary_dead {
+            cluster.kill(0);
+        }
+        cluster.until("the sound node commits", |it| it.commits(sound));
+    }
+}
+
+#[test]
+fn no_election_is_forced_that_hanging_disks_would_keep_open() {
     for accepts_loss in [false, true] {
         let mut cluster = with_two_replicas(GroupDurability::Replicated);
-        [0, 1].into_iter().for_each(|node| cluster.nodes[node].data.hindrance = Some(Hindrance::LogFails));
+        [0, 1].into_iter().for_each(|node| cluster.nodes[node].data.hindrance = Some(Hindrance::LogHangs));
         cluster.run(1000);
         let refusal = cluster.order(7, Order::TakeOver(Some(MapChange::Elect { accepts_loss }))).unwrap_err();
         assert!(refusal.contains("too few nodes can write") && cluster.leads(0), "{refusal}");

@@ -201,11 +201,10 @@ impl Striker {
         let copies = self.copies();
         let drawn = self.random.between(1, (1 << copies.len()) - 1);
         self.victims = (0..copies.len()).filter(|place| drawn >> place & 1 == 1).map(|place| copies[place]).collect();
-        self.victims.iter().for_each(|node| self.impair(*node, LastingFault::FullDisk));
-        // Any five nodes may be the voters.
-        let voters = self.group.world.nodes.len().min(5);
-        let can_vote = voters.saturating_sub(self.victims.len()) >= majority_of(voters);
-        let can_commit = can_vote && self.suffices(copies.len() - self.victims.len());
+        self.victims.iter().for_each(|node| self.impair(*node, LastingFault::FullDisks));
+        let (options, sound) = (&self.group.world.options, copies.len() - self.victims.len());
+        let may_go_alone = options.groups > 1 && options.has_replicated_group();
+        let can_commit = self.suffices(sound) || (may_go_alone && sound > 0);
         Allowance { outage_ms: SLOW_FAILOVER.outage_ms.filter(|_| can_commit), ..SLOW_FAILOVER }
     }
 
