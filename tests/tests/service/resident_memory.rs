@@ -84,6 +84,41 @@ fn an_idle_server_gives_freed_memory_back() {
 }
 
 #[test]
+fn a_primary_and_its_replica_give_freed_memory_back() {
+    let without_decay = ["env", "_RJEM_MALLOC_CONF=dirty_decay_ms:-1"];
+    let options = [&NO_FILES[..], &["--repl-diskless-sync-delay", "0", "--repl-backlog-size", "1mb"]].concat();
+    let servers = [(); 2].map(|()| Server::start_wrapped(&Program::Ours, &options, &without_decay).unwrap());
+    let [mut writer, mut reader] = servers.each_ref().map(connect);
+    ask_ok(&mut reader, &format!("REPLICAOF 127.0.0.1 {}", servers[0].address.port()));
+    wait_for_info(&mut reader, "master_link_status", "up");
+    let empty = servers.each_ref().map(anonymous_kibibytes);
+    store_megabytes(&mut writer, 0..50);
+    delete(&mut writer, 0..50);
+    assert_eq!(ask_ok(&mut writer, "WAIT 1 0"), "1");
+    for (server, empty) in servers.iter().zip(empty) {
+        wait_until("the memory is back", || anonymous_kibibytes(server) < empty + (15 << 10));
+    }
+}
+
+#[test]
+fn holes_between_keys_that_do_not_shrink_are_closed_once_the_writes_end() {
+    let server = start(&NO_FILES);
+    let mut client = connect(&server);
+    // No table comes about, because each key is of a kind of its own.
+    let fill = "for i = 1, 20000 do redis.call('SET', i .. ':', ('x'):rep(900)) end";
+    let thin = "for i = 1, 20000 do if i % 4 > 0 then redis.call('DEL', i .. ':') end end";
+    for script in [fill, thin] {
+        ask_ok(&mut client, &["EVAL", script, "0"]);
+    }
+    wait_until("the keys have moved together", || {
+        info_number(&mut client, "active_defrag_hits") > 1000
+            && info_number(&mut client, "allocator_frag_bytes") < 4 << 20
+    });
+    assert_eq!(info_number(&mut client, "compression_tables"), 0);
+    assert_eq!(ask_ok(&mut client, "DBSIZE"), "5000");
+}
+
+#[test]
 fn an_unused_thread_takes_about_half_a_mebibyte() {
     let [few, many] = ["2", "34"].map(|threads| {
         let server = start(&["--threads", threads]);

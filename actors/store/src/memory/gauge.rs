@@ -107,6 +107,8 @@ pub struct Gauge {
     /// The memory outside the keyspace at the last reading.
     rest: AtomicI64,
     pub holes: Holes,
+    /// Counts the walks in the background that may have emptied pages.
+    pub ended_walks: AtomicU64,
     /// The least that the cheap count of pages has been since it was compared with the exact one, and what it then lacked.
     lowest_page_bytes: AtomicUsize,
     other_page_bytes: AtomicUsize,

@@ -44,6 +44,13 @@ impl Reaper {
         self.core.spawn(async move { drop(garbage) });
     }
 
+    /// The few allocations in the thread's cache are scattered, and each keeps its pages in use.
+    pub fn empty_thread_cache(&self) {
+        if let Some(allocator) = self.memory.allocator {
+            self.core.spawn(async move { (allocator.empty_thread_cache)() });
+        }
+    }
+
     /// Waits until the discarded values are freed.
     pub async fn until_idle(&self) {
         while self.stats.lazyfree_pending.load(Acquire) > 0 {

@@ -10,6 +10,7 @@ use simurgh_storage::Shard;
 use simurgh_storage::defrag::DefragCursor;
 use simurgh_storage::values::relocation::Relocation;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -19,7 +20,10 @@ const FRUITLESS_SHARE: u64 = 100;
 /// Keys that shrink leave holes. They are closed without `activedefrag` too, from this many bytes and this part of the memory on.
 const SHRUNK_WASTE_BYTES_MIN: u64 = 2 << 20;
 const SHRUNK_WASTE_PARTS: u64 = 8;
-const SHRUNK_EFFORT: u64 = 10;
+/// Once the data has settled, a walk delays no write. So the holes of any kind are then closed when they have grown by this much.
+const SETTLED_WASTE_BYTES_MIN: u64 = 1 << 20;
+const SETTLED_WASTE_PARTS: u64 = 32;
+const UNASKED_EFFORT: u64 = 10;
 /// The simulator's clock stands still during a hold, so there each step counts as this long.
 pub(super) const STEP_NS: u64 = if sim_hooks::is_on() { 50_000 } else { 0 };
 
@@ -34,10 +38,10 @@ fn effort_for(settings: &ConfigValues, used_bytes: u64, wasted_bytes: u64) -> Op
 }
 
 /// Begins a walk if one is due. The timer calls this once a second.
-pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
+pub fn begin_if_due(shards: &Arc<ShardMailbox>, has_just_settled: bool) {
     let cx = &shards.context;
     let settings = &cx.configuration.current().settings;
-    if !is_wanted(shards) || cx.stats.defrag.is_busy.load(Relaxed) {
+    if !is_wanted(shards, has_just_settled) || cx.stats.defrag.is_busy.load(Relaxed) {
         return;
     }
     // The simulator has no allocator, and moves everything all the time.
@@ -51,34 +55,48 @@ pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
         if settings.on(ConfigKey::ActiveDefrag) {
             return effort_for(settings, used_bytes, wasted_bytes);
         }
-        // The same holes would call for one walk after another.
-        let is_new = wasted_bytes >= cx.stats.defrag.least_wasted_bytes.fetch_min(wasted_bytes, Relaxed) / 2 * 3;
-        (is_new && wasted_bytes >= SHRUNK_WASTE_BYTES_MIN.max(used_bytes / SHRUNK_WASTE_PARTS)).then(|| {
-            cx.stats.defrag.least_wasted_bytes.store(wasted_bytes, Relaxed);
-            SHRUNK_EFFORT
-        })
+        let is_due = if has_just_settled {
+            let growth = SETTLED_WASTE_BYTES_MIN.max(used_bytes / SETTLED_WASTE_PARTS);
+            has_grown(&cx.stats.defrag.least_settled_bytes, wasted_bytes, |least| least + growth)
+        } else {
+            let floor = SHRUNK_WASTE_BYTES_MIN.max(used_bytes / SHRUNK_WASTE_PARTS);
+            has_grown(&cx.stats.defrag.least_wasted_bytes, wasted_bytes, |least| floor.max(least / 2 * 3))
+        };
+        is_due.then_some(UNASKED_EFFORT)
     });
     if let Some(effort) = effort {
         cx.stats.defrag.is_busy.store(true, Relaxed);
-        simurgh_kernel::core::spawn(walk(shards.clone(), effort));
+        simurgh_kernel::core::spawn(walk(shards.clone(), effort, has_just_settled));
     }
 }
 
-/// In a container, holes would refuse writes or evict keys. So they are closed without `activedefrag` too, as are those beside shrunk keys.
-fn is_wanted(shards: &ShardMailbox) -> bool {
-    let cx = &shards.context;
-    cx.configuration.current().settings.on(ConfigKey::ActiveDefrag)
-        || cx.memory.holes.are_too_many()
-        || (cx.layout.library.has_tables() && cx.memory.allocator.is_some())
+/// Whether the waste has reached the `bound` for its `least` value since the last walk. The same holes would otherwise call for one
+/// walk after another.
+fn has_grown(least: &AtomicU64, wasted_bytes: u64, bound: impl FnOnce(u64) -> u64) -> bool {
+    let has_grown = wasted_bytes >= bound(least.fetch_min(wasted_bytes, Relaxed));
+    if has_grown {
+        least.store(wasted_bytes, Relaxed);
+    }
+    has_grown
 }
 
-async fn walk(shards: Arc<ShardMailbox>, effort: u64) {
+/// In a container, holes would refuse writes or evict keys. So they are closed without `activedefrag` too, as they are with compression.
+fn is_wanted(shards: &ShardMailbox, has_just_settled: bool) -> bool {
+    let cx = &shards.context;
+    let library = &cx.layout.library;
+    cx.configuration.current().settings.on(ConfigKey::ActiveDefrag)
+        || cx.memory.holes.are_too_many()
+        || (cx.memory.allocator.is_some()
+            && (library.has_tables() || (has_just_settled && library.is_on() && cx.layout.tier.is_none())))
+}
+
+async fn walk(shards: Arc<ShardMailbox>, effort: u64, has_just_settled: bool) {
     let cx = &shards.context;
     let relocation = Relocation::new(cx.memory.allocator.map_or(|_| true, |allocator| allocator.prepare_move));
     let mut walk = Defragmentation { relocation, cursor: DefragCursor::default(), nanos: 0 };
     cx.stats.defrag.begin(effort, time::monotonic_ns());
     let (mut index, mut owed_ns) = (0, 0);
-    while index < cx.layout.shards && !cx.shutdown.is_asked() && is_wanted(&shards) {
+    while index < cx.layout.shards && !cx.shutdown.is_asked() && is_wanted(&shards, has_just_settled) {
         if shards.ask_steps(index, 1, ShardMessage::Defragment(&mut walk)).await == Progress::Done {
             index += 1;
             walk.cursor = DefragCursor::default();
@@ -89,8 +107,7 @@ async fn walk(shards: Arc<ShardMailbox>, effort: u64) {
     if walk.relocation.hits <= walk.relocation.misses / FRUITLESS_SHARE {
         time::sleep(FRUITLESS_REST).await;
     } else {
-        // The pages that it has emptied go back to the system when the node next falls idle.
-        cx.idleness.note_work();
+        cx.memory.ended_walks.fetch_add(1, Relaxed);
     }
     cx.stats.defrag.is_busy.store(false, Relaxed);
 }

@@ -165,8 +165,7 @@ async fn walk(shards: Arc<ShardMailbox>, work: ShrinkWork, walks: Arc<Walks>) {
         let now_ns = time::monotonic_ns();
         walks.pause_end_ns.store(now_ns + (now_ns - began_ns) * PAUSE_FACTOR, Relaxed);
         walks.keys.store(walk.keys, Relaxed);
-        // The pages that it has freed go back to the system when the node next falls idle.
-        cx.idleness.note_work();
+        cx.memory.ended_walks.fetch_add(1, Relaxed);
     }
     walks.is_running.store(false, Relaxed);
 }

@@ -12,6 +12,8 @@ pub struct DefragFigures {
     pub effort: AtomicU64,
     /// The least waste that was seen since the last walk that shrunk keys have called for.
     pub least_wasted_bytes: AtomicU64,
+    /// The same for the walks over settled data.
+    pub least_settled_bytes: AtomicU64,
     began_ns: AtomicU64,
     /// The duration of all walks that have ended.
     pub ended_ns: Counter,

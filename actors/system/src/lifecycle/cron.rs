@@ -60,7 +60,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
     if !node.store().shutdown().is_asked() && !node.debug().cron_paused.load(Relaxed) {
         sample(node);
         state.page_size.choose(node);
-        state.unused_memory.give_back(node);
+        state.unused_memory.give_back(node, began_ns);
         if let Some(cores) = node.cores().get() {
             let busy_poll = Duration::from_micros(node.configuration().current().config.busy_poll_microseconds);
             cores.iter().for_each(|core| core.set_busy_poll(busy_poll));
@@ -82,7 +82,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
             node.observers().shrink_table(&node.configuration().current().config, b"", NO_CLIENT);
         }
         if is_new_second || node.store().memory().holes.are_too_many() {
-            defrag::begin_if_due(shards);
+            defrag::begin_if_due(shards, state.unused_memory.has_just_settled(began_ns));
         }
         if is_new_second {
             expiry::round_of_producers(shards).await;
