@@ -41,7 +41,10 @@ impl<'a> ReplicaLink<'a> {
         // The backlog and the queue of changed values grow while shards are held, and shrink again after the sync.
         let _small_pages = SmallPages::begin();
         Box::pin(self.refuse_if_unreadable()).await?;
-        let is_diskless = self.node.configuration().current().config.replication.is_diskless
+        // A group may need the last writes of a node whose disk is full.
+        let status = self.node.store().log().status();
+        let is_diskless = (self.node.configuration().current().config.replication.is_diskless
+            || (status.is_in_group && status.refuses))
             && !RoleState::of(self.node).syncs_by_file();
         if self.profile.filter != SnapshotFilter::Everything {
             self.send_keyless().await

@@ -35,6 +35,8 @@ struct TestNode {
     controller: Option<GroupController>,
     file: Option<Vec<u8>>,
     data: DataStatus,
+    /// The end of its log in memory.
+    head: Option<LogPlace>,
     assignment: Option<Assignment>,
     is_arbiter: bool,
     /// Its log does not settle, so it promises nothing.
@@ -128,7 +130,7 @@ impl TestGroup {
         let saved = node.file.as_ref().map(|file| SavedState::decode_up_to(file, node.versions.newest).unwrap());
         node.data = DataStatus { link: None, committed: None, priority: 100, ..node.data };
         node.data.safety.durability = node.data.safety.durability.max(self.durability);
-        node.assignment = None;
+        (node.assignment, node.head) = (None, None);
         node.controller =
             Some(GroupController::new(settings, saved, node.data, self.now_ms * 1024 + index as u64, self.now_ms));
     }
@@ -172,6 +174,7 @@ impl TestGroup {
             let fed =
                 leads.get(&epoch).filter(|(primary, _)| self.are_linked(index, *primary)).map(|(_, place)| *place);
             let synced = fed.filter(|_| self.has_sound_disk(index));
+            self.nodes[index].head = fed.or(self.nodes[index].head);
             let data = &mut self.nodes[index].data;
             data.synced = synced.or(data.synced);
             data.committed = data.committed.filter(|end| end.epoch == epoch);
@@ -253,7 +256,8 @@ impl TestGroup {
     }
 
     fn assign(&mut self, index: usize, assignment: Assignment) {
-        let end = self.nodes[index].data.synced;
+        let TestNode { head, data, .. } = &self.nodes[index];
+        let end = head.filter(|_| data.hindrance == Some(Hindrance::LogFails)).or(data.synced);
         match assignment.duty {
             Duty::Promise { .. } if self.nodes[index].is_stalled => {}
             Duty::Promise { .. } if self.nodes[index].data.hindrance == Some(Hindrance::LogHangs) => {}

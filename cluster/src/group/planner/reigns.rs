@@ -127,10 +127,10 @@ impl ReignPlanner<'_> {
             }
         }
         let primary = *primary;
-        if self.is_cut_off(primary)
-            && !self.may_go_alone(primary)
-            && self.epoch_age_ms < BACKOFF_TIMEOUTS * self.planner.rules.timeout_ms
-        {
+        // A node with a failing file does not say whether it is cut off too. So it shows that by a reign without a commit.
+        let has_failed_before = self.does_log_fail(primary) && group.reign.as_ref().is_some_and(|it| !it.is_active);
+        let would_repeat = has_failed_before || (self.is_cut_off(primary) && !self.may_go_alone(primary));
+        if would_repeat && self.epoch_age_ms < BACKOFF_TIMEOUTS * self.planner.rules.timeout_ms {
             return None;
         }
         let end = promises[&primary];
@@ -158,12 +158,23 @@ impl ReignPlanner<'_> {
         assert!(longer.all(|(node, _)| self.must_yield(*node)), "the longest log that can be copied wins");
     }
 
-    /// Whether the node could not pass its last writes on. A node with another hindrance may win, and hands over.
+    /// Whether the node may be unable to pass its last writes on. A node with another hindrance may win, and hands over.
     fn must_yield(&self, node: NodeId) -> bool {
         let hindrance = self.beacon(node).and_then(Beacon::hindrance);
         hindrance.is_some_and(|hindrance| {
             hindrance.is_stuck() || matches!(hindrance, Hindrance::Unreachable | Hindrance::Loading)
         }) || (self.is_cut_off(node) && !self.may_go_alone(node))
+            || self.lacks_own_end(node)
+    }
+
+    /// Whether a node's file fails, and lacks the end that the node has promised.
+    fn lacks_own_end(&self, node: NodeId) -> bool {
+        self.does_log_fail(node)
+            && self.beacon(node).is_some_and(|beacon| beacon.promise.is_some_and(|(_, end)| end > beacon.synced))
+    }
+
+    fn does_log_fail(&self, node: NodeId) -> bool {
+        self.beacon(node).and_then(Beacon::hindrance) == Some(Hindrance::LogFails)
     }
 
     /// Whether a node that has promised hears too few members for a commit.
@@ -225,6 +236,8 @@ impl ReignPlanner<'_> {
         }
         // The first commit may need a node that is no member yet.
         let reached = committed.or(Some(primary.synced).filter(|end| end.epoch == reign.epoch));
+        // A primary with a failing file syncs nothing of its epoch, and can hand over only to a member.
+        let reached = reached.or(self.does_log_fail(reign.primary).then_some(LogEnd { epoch: reign.epoch, offset: 0 }));
         let members = self.wanted_members(reign.primary, &reign.members, reached);
         let is_unanimous = self.wants_unanimity(reign.primary);
         let has_other_rule = is_unanimous != reign.is_unanimous && members.len() > 1;
@@ -270,7 +283,11 @@ impl ReignPlanner<'_> {
             let age_ms = self.planner.now_ms.saturating_sub(peer.heard_ms);
             link.map_or(self.epoch_age_ms, |link| link.silent_ms.saturating_add(age_ms)) <= patience_ms
         };
-        let count = reign.members.iter().filter(|node| **node == reign.primary || hears(**node)).count();
+        // A primary with a failing file hands over only if it hears enough members itself. Those that it does not hear may be enough.
+        let sound = reign.members.iter().filter_map(|node| self.beacon(*node)).filter(|it| it.can_copy()).count();
+        let is_needless = self.does_log_fail(reign.primary) && sound >= majority_of(reign.members.len());
+        let counts = |node: &&NodeId| if **node == reign.primary { !is_needless } else { hears(**node) };
+        let count = reign.members.iter().filter(counts).count();
         count >= majority_of(reign.members.len())
     }
 

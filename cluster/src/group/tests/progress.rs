@@ -75,7 +75,8 @@ impl TestGroup {
         for _ in 0..WATCHED_MS / TICK_MS {
             self.run(TICK_MS);
             commits &= (0..shape.copies()).any(|node| self.commits(node));
-            epochs.insert((0..shape.copies()).map(|node| self.view(node).epoch).max());
+            let running = (0..shape.copies()).filter(|node| self.nodes[*node].controller.is_some());
+            epochs.insert(running.map(|node| self.view(node).epoch).max());
         }
         (commits, epochs.len() - 1)
     }
@@ -155,4 +156,33 @@ fn a_primary_keeps_its_role_unless_the_other_disks_can_commit() {
             assert!(can_commit || group.view(0).epoch == epoch, "{what}: a new epoch could serve no reads");
         }
     }
+}
+
+#[test]
+fn full_disks_beside_a_cut_link_or_a_dead_primary_cost_few_elections() {
+    let in_cluster = Shape::PairInCluster { pairs: 2, durability: GroupDurability::Replicated };
+    let mut failures = Vec::new();
+    for shape in [Shape::Group { copies: 3 }, Shape::PairWithArbiter, in_cluster] {
+        for full in subsets(&Vec::from_iter(0..shape.copies()), 1) {
+            for is_dead in [false, true] {
+                let mut group = shape.form();
+                let primary = (0..shape.copies()).find(|node| group.leads(*node)).unwrap();
+                let other = (primary + 1) % shape.copies();
+                full.iter().for_each(|node| group.nodes[*node].data.hindrance = Some(Hindrance::LogFails));
+                if is_dead {
+                    group.kill(primary);
+                } else {
+                    group.cuts.push([primary, other]);
+                }
+                let is_sound = |node: &usize| !full.contains(node) && !(is_dead && *node == primary);
+                let (sound, (commits, epochs)) = ((0..shape.copies()).filter(is_sound).count(), group.watch(shape));
+                let what = format!("{shape:?} with {full:?} full, and {primary} dead: {is_dead}");
+                let are_sound_cut = !is_dead && is_sound(&primary) && is_sound(&other);
+                if epochs > 0 || !(commits || sound < shape.copies_min() || are_sound_cut) {
+                    failures.push(format!("{what}: commits: {commits}, further epochs: {epochs}"));
+                }
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

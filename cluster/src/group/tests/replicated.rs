@@ -166,6 +166,19 @@ fn the_last_disk_with_room_takes_over_from_a_full_or_dead_primary() {
 }
 
 #[test]
+fn a_full_primary_that_has_restarted_admits_a_node_with_room_and_hands_over() {
+    let mut cluster = with_two_replicas(GroupDurability::Replicated);
+    cluster.kill(7);
+    cluster.until("the dead node is dropped", |it| it.view(0).members == 2 && it.commits(0));
+    cluster.run(1000);
+    [0, 1].into_iter().for_each(|node| cluster.nodes[node].data.hindrance = Some(Hindrance::LogFails));
+    cluster.start(0);
+    cluster.run(3000);
+    cluster.start(7);
+    cluster.until("the sound node commits", |it| it.commits(7));
+}
+
+#[test]
 fn no_election_is_forced_that_hanging_disks_would_keep_open() {
     for accepts_loss in [false, true] {
         let mut cluster = with_two_replicas(GroupDurability::Replicated);
