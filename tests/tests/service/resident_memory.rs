@@ -102,20 +102,27 @@ fn a_primary_and_its_replica_give_freed_memory_back() {
 
 #[test]
 fn holes_between_keys_that_do_not_shrink_are_closed_once_the_writes_end() {
+    // The expiry comes after the time in which the server looks for the holes of a write.
+    for removal in ["'DEL', i .. ':'", "'EXPIRE', i .. ':', 20"] {
+        assert_holes_are_closed_after(removal);
+    }
+}
+
+fn assert_holes_are_closed_after(removal: &str) {
     let server = start(&NO_FILES);
     let mut client = connect(&server);
     // No table comes about, because each key is of a kind of its own.
     let fill = "for i = 1, 20000 do redis.call('SET', i .. ':', ('x'):rep(900)) end";
-    let thin = "for i = 1, 20000 do if i % 4 > 0 then redis.call('DEL', i .. ':') end end";
-    for script in [fill, thin] {
+    let thin = format!("for i = 1, 20000 do if i % 4 > 0 then redis.call({removal}) end end");
+    for script in [fill, &thin] {
         ask_ok(&mut client, &["EVAL", script, "0"]);
     }
+    wait_until("the keys are gone", || ask_ok(&mut client, "DBSIZE") == "5000");
     wait_until("the keys have moved together", || {
         info_number(&mut client, "active_defrag_hits") > 1000
             && info_number(&mut client, "allocator_frag_bytes") < 4 << 20
     });
     assert_eq!(info_number(&mut client, "compression_tables"), 0);
-    assert_eq!(ask_ok(&mut client, "DBSIZE"), "5000");
 }
 
 #[test]

@@ -107,8 +107,8 @@ pub struct Gauge {
     /// The memory outside the keyspace at the last reading.
     rest: AtomicI64,
     pub holes: Holes,
-    /// Counts the walks in the background that may have emptied pages.
-    pub ended_walks: AtomicU64,
+    /// Counts the walks, expiries and evictions that may have emptied pages, because none of them counts as a change.
+    pub background_frees: AtomicU64,
     /// The least that the cheap count of pages has been since it was compared with the exact one, and what it then lacked.
     lowest_page_bytes: AtomicUsize,
     other_page_bytes: AtomicUsize,
@@ -333,6 +333,7 @@ impl Gauge {
     pub fn note_eviction(&self, keys: u64, max: usize) {
         self.note_full(max);
         self.evicted_keys.fetch_add(keys, Ordering::Relaxed);
+        self.background_frees.fetch_add(keys, Ordering::Relaxed);
     }
 
     /// Takes all that is in use now as what the node needs without data.

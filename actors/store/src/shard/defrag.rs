@@ -107,7 +107,7 @@ async fn walk(shards: Arc<ShardMailbox>, effort: u64, has_just_settled: bool) {
     if walk.relocation.hits <= walk.relocation.misses / FRUITLESS_SHARE {
         time::sleep(FRUITLESS_REST).await;
     } else {
-        cx.memory.ended_walks.fetch_add(1, Relaxed);
+        cx.memory.background_frees.fetch_add(1, Relaxed);
     }
     cx.stats.defrag.is_busy.store(false, Relaxed);
 }

@@ -165,7 +165,7 @@ async fn walk(shards: Arc<ShardMailbox>, work: ShrinkWork, walks: Arc<Walks>) {
         let now_ns = time::monotonic_ns();
         walks.pause_end_ns.store(now_ns + (now_ns - began_ns) * PAUSE_FACTOR, Relaxed);
         walks.keys.store(walk.keys, Relaxed);
-        cx.memory.ended_walks.fetch_add(1, Relaxed);
+        cx.memory.background_frees.fetch_add(1, Relaxed);
     }
     walks.is_running.store(false, Relaxed);
 }

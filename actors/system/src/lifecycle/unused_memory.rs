@@ -14,7 +14,7 @@ const JUST_SETTLED_NS: u64 = 15_000_000_000;
 
 #[derive(Debug, Default)]
 pub(super) struct UnusedMemory {
-    /// The counts of changes and of walks at the last round, and when they last differed from those before.
+    /// The counts of changes and of frees in the background at the last round, and when they last differed from those before.
     counts: (u64, u64),
     changed_ns: u64,
     is_settled: bool,
@@ -32,7 +32,7 @@ impl UnusedMemory {
     pub fn give_back(&mut self, node: &Node, now_ns: u64) {
         let memory = node.store().memory();
         let Some(allocator) = memory.allocator else { return };
-        let counts = (node.stats().changes.get(), memory.ended_walks.load(Relaxed));
+        let counts = (node.stats().changes.get(), memory.background_frees.load(Relaxed));
         if std::mem::replace(&mut self.counts, counts) != counts || node.store().loading().is_loading() {
             self.changed_ns = now_ns;
         }
