@@ -9,12 +9,15 @@ from .stage import Stage
 
 _NAMES_A_FAILURE = re.compile(
     r"^(FAILED|ERROR|error)\b"  # our runners, pytest, cargo
-    r"|^test .* (FAILED|has been running for over .*)$"  # cargo test
+    r"|^test .* FAILED$"  # cargo test
     r"|^ *✖ "  # node
     r"|^\|.*\| FAILED"  # a row of a table
     r"|: replay with `|: not found by |without an excuse: \[\""  # the simulator
 )
 _BEGINS_A_PANIC = re.compile(r"^thread '.*' .*panicked at .*:$")
+_NAMES_A_SLOW_TEST = re.compile(r"^(test \S+) has been running for over ")
+# The two sides of a failed comparison follow its message.
+_PANIC_LINES = 4
 _LAST_LINES = 5
 
 
@@ -42,12 +45,15 @@ class Result:
         """The lines that name the failed tests and their panics, or else the end of the log."""
         if not self.failed:
             return []
-        named = [
-            line.strip()
-            for before, line in zip(["", *self.lines], self.lines, strict=False)
-            if _NAMES_A_FAILURE.search(line) or _BEGINS_A_PANIC.search(before)
-        ]
-        return list(dict.fromkeys(named)) or self.lines[-_LAST_LINES:]
+        ended = {line.split(" ... ")[0] for line in self.lines if " ... " in line}
+        named: list[str] = []
+        for index, line in enumerate(self.lines):
+            slow = _NAMES_A_SLOW_TEST.search(line)
+            if _BEGINS_A_PANIC.search(line):
+                named += self.lines[index : index + _PANIC_LINES]
+            elif _NAMES_A_FAILURE.search(line) or (slow and slow[1] not in ended):
+                named.append(line)
+        return list(dict.fromkeys(filter(None, map(str.strip, named)))) or self.lines[-_LAST_LINES:]
 
 
 def judge(stage: Stage, output: str, status: int, cost: Cost) -> Result:

@@ -28,11 +28,20 @@ class _Running:
     cut_short: str = ""
 
 
+@dataclass(frozen=True)
+class Pace:
+    """If `stage` has not ended after `seconds`, the machine is too slow for all but the stages in `kept`."""
+
+    stage: str
+    seconds: float
+    kept: frozenset[str]
+
+
 class Scheduler:
     """Prefers earlier stages to later ones. An input that is not among the stages is taken to exist."""
 
-    def __init__(self, stages: list[Stage], logs: Path, seconds_max: float = math.inf) -> None:
-        # The stages that could not start in time.
+    def __init__(self, stages: list[Stage], logs: Path, seconds_max: float = math.inf, pace: Pace | None = None) -> None:
+        # The stages for which there was no time.
         self.left_out: set[str] = set()
         self._names = {stage.name for stage in stages}
         self._waiting = list(stages)
@@ -41,6 +50,7 @@ class Scheduler:
         self._logs = logs
         self._began = time.monotonic()
         self._seconds_max = seconds_max
+        self._pace = pace
         self._interruption = ""
 
     def stop_on_signals(self) -> None:
@@ -59,6 +69,7 @@ class Scheduler:
             self._start_ready()
             while self._running:
                 self._kill_overdue()
+                self._judge_pace()
                 if self._collect_one():
                     self._start_ready()
                 else:
@@ -108,6 +119,17 @@ class Scheduler:
                 running.cut_short = self._interruption or f"it did not end within {running.stage.seconds_max:g} s"
                 end_session(pid)
 
+    def _judge_pace(self) -> None:
+        pace = self._pace
+        if not pace or self._now() < pace.seconds or pace.stage in self._results:
+            return
+        self._pace = None
+        print(f"slow machine: {pace.stage} has not ended within {pace.seconds:g} s, so fewer stages run", flush=True)
+        self.left_out |= self._names - pace.kept - self._results.keys()
+        for pid, running in self._running.items():
+            if running.stage.name in self.left_out:
+                end_session(pid)
+
     def _collect_one(self) -> bool:
         """Returns whether a process had ended."""
         # An orphan's session tells which stage it belongs to, and can be read only before it is collected.
@@ -125,6 +147,8 @@ class Scheduler:
     def _finish(self, ended: _Running, status: int) -> None:
         ended.process.returncode = os.waitstatus_to_exitcode(status)
         end_session(ended.process.pid)
+        if ended.stage.name in self.left_out:
+            return
         cost = Cost(ended.began, self._now() - ended.began, ended.cpu)
         log = self._log(ended.stage)
         if ended.cut_short and status:

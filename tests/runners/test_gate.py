@@ -12,7 +12,7 @@ from gate import core, inputs, slices
 from gate.plan import Plan
 from gate.result import Result
 from gate.rotation import UNSAFE_CODE, changed_paths, in_order
-from gate.scheduler import Scheduler
+from gate.scheduler import Pace, Scheduler
 from gate.stage import Lane, Network, Stage, with_inputs
 from gate.summary import summarise
 from pykit import REPOSITORY
@@ -88,7 +88,13 @@ def test_the_summary_names_each_failure_and_counts_second_attempts(capsys: pytes
 def test_a_failure_comes_with_the_message_of_its_panic() -> None:
     lines = "test a ... FAILED\\nthread 'a' (7) panicked at a.rs:1:2:\\n9 bytes\\nnote: more\\n0 passed, 1 failed"
     (result,) = run(counting(f'printf "{lines}\\n"'))
-    assert result.failures() == ["test a ... FAILED", "9 bytes"]
+    assert result.failures()[:3] == ["test a ... FAILED", "thread 'a' (7) panicked at a.rs:1:2:", "9 bytes"]
+
+
+def test_a_slow_test_is_named_only_if_it_has_not_ended() -> None:
+    slow = [f"test {name} has been running for over 60 seconds" for name in ("ended", "hung")]
+    (result,) = run(counting(f"printf '%s\\n' '{slow[0]}' '{slow[1]}' 'test ended ... ok'; false"))
+    assert result.failures() == slow[1:]
 
 
 def test_a_stage_is_killed_at_its_deadline_and_the_next_has_its_own() -> None:
@@ -151,6 +157,16 @@ def test_after_the_budget_only_the_core_starts(capsys: pytest.CaptureFixture[str
     assert scheduler.left_out == {"late", "own", "unbuilt"}
     assert summarise(results, {"whole": [], "cut": ["late"]}) == 0
     assert re.findall("not run.*", capsys.readouterr().out) == ["not run, of --round cut: late"]
+
+
+@pytest.mark.parametrize("build, names", [("sleep 2", {"tests", "core"}), ("true", {"tests", "core", "long", "other"})])
+def test_a_slow_machine_runs_only_the_kept_stages(build: str, names: set[str]) -> None:
+    stages = [stub("tests", build), stub("long", "sleep 3"), stub("core", "true", "tests"), stub("other", "true", "long")]
+    scheduler = Scheduler(stages, Path("logs"), pace=Pace("tests", 1.5, frozenset({"tests", "core"})))
+    results = scheduler.run()
+    assert {it.name for it in results} == names
+    assert scheduler.left_out == {it.name for it in stages} - names
+    assert summarise(results) == 0
 
 
 @pytest.mark.parametrize(
