@@ -1,11 +1,15 @@
 //! The texts from which a codebook is learned.
 
+use crate::huffman;
 use std::ops::Range;
 
 const GROWTH_BYTES: usize = 32 << 10;
 /// The search for repeats looks at the places whose byte is a multiple of this, so that it finds the same places in each copy.
 const ANCHOR_STEP: u8 = 16;
 const SEEN_BITS: u32 = 21;
+/// Codes of single bytes must save more than an eighth to be of use.
+const NOISE_BITS: u64 = 7;
+const CODE_BITS: u32 = 12;
 
 /// Some records, each of one or more texts.
 #[derive(Debug, Default)]
@@ -47,14 +51,15 @@ impl Sample {
         self.bytes.len()
     }
 
-    /// Whether all bytes are about equally common and hardly anything repeats, as in encrypted or compressed values. No codebook would
+    /// Whether the bytes are about equally common and hardly anything repeats, as in floats or in compressed values. No codebook would
     /// help then, and this takes a small part of the time of learning one.
     #[must_use]
     pub fn is_noise(&self) -> bool {
-        let mut counts = [0_u64; 256];
+        let mut counts = [0_u32; 256];
         self.bytes.iter().for_each(|byte| counts[usize::from(*byte)] += 1);
-        let equal_pairs: u64 = counts.iter().map(|count| count * count).sum();
-        if equal_pairs * 256 > (self.bytes.len() as u64).pow(2) / 8 * 9 {
+        let codes = huffman::codes(&counts.map(|count| count + 1), CODE_BITS);
+        let bits: u64 = counts.iter().zip(codes).map(|(count, code)| u64::from(*count) * u64::from(code.length)).sum();
+        if bits < NOISE_BITS * self.bytes.len() as u64 {
             return false;
         }
         let mut seen = vec![0_u64; 1 << (SEEN_BITS - 6)];
@@ -86,11 +91,14 @@ fn random_bytes_are_noise_unless_they_repeat_or_are_spelled_out() {
         (0..length).map(next).collect()
     };
     let shared = random(400);
-    let mut samples = [Sample::default(), Sample::default(), Sample::default()];
+    let mut samples: [Sample; 4] = std::array::from_fn(|_| Sample::default());
     for _ in 0..128 {
         samples[0].add(&[b"session:12345", &random(2000)]);
         samples[1].add(&[&shared, &random(1600)]);
         samples[2].add(&[&random(2000).iter().map(|byte| b'0' + byte % 64).collect::<Vec<_>>()]);
+        let floats =
+            random(2000).into_iter().enumerate().map(|(at, byte)| if at % 4 == 3 { byte & 0x83 } else { byte });
+        samples[3].add(&[&floats.collect::<Vec<_>>()]);
     }
-    assert_eq!(samples.map(|sample| sample.is_noise()), [true, false, false]);
+    assert_eq!(samples.map(|sample| sample.is_noise()), [true, false, false, true]);
 }

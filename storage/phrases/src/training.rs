@@ -3,7 +3,7 @@
 //! All figures are integers, so a sample gives the same codebook on any machine.
 
 use crate::codebook::Codebook;
-use crate::codes::{Codes, RANKS, Rank, SUCCESSOR, SYMBOLS, Sequel};
+use crate::codes::{Codes, FIRST_RANK, RANKS, Rank, SUCCESSOR, SYMBOLS, Sequel};
 use crate::context::{CONTEXTS, Context};
 use crate::dictionary::{Dictionary, NONE, PHRASE_BYTES_MIN};
 use crate::long::{self, LongCoder};
@@ -11,14 +11,13 @@ use crate::repeats;
 use crate::sample::{Piece, Sample};
 use std::cmp::Reverse;
 
-/// Further phrases would take more room than they save.
-const PHRASES_MAX: usize = RANKS * 3 / 4;
-/// So many repeats are tried in one round.
-const CANDIDATES_MAX: usize = 4 * PHRASES_MAX;
+/// So many repeats are tried in one round. More would share the uses among them, until none seems to pay.
+const CANDIDATES_MAX: usize = 2048;
+const _: () = assert!(CANDIDATES_MAX + FIRST_RANK as usize <= RANKS);
 /// A later round looks at what the phrases so far have left.
 const ROUNDS: usize = 2;
 /// What a use of a phrase must save beside its code: the symbol before that, and enough for the time of its search and its copy.
-const SYMBOL_BITS: usize = 8;
+const SYMBOL_BITS: usize = 20;
 
 /// A phrase where the sample uses it.
 #[derive(Clone, Copy)]
@@ -102,7 +101,7 @@ impl<'a> Parse<'a> {
             // It takes room in the codebook, and some of its uses in the sample were chance.
             Some((saved_bits.checked_sub(3 * estimated_bits(text))?, *text))
         };
-        strongest(texts.iter().zip(counts).filter_map(gain_of).collect(), PHRASES_MAX)
+        strongest(texts.iter().zip(counts).filter_map(gain_of).collect(), CANDIDATES_MAX)
     }
 
     /// For each phrase, what mostly follows it.
