@@ -114,7 +114,7 @@ impl DataWatch {
             synced: self.synced,
             has_keys: self.had_keys,
             is_cache: !config.append_only,
-            is_idle: self.last_write.is_some_and(|offset| is_idle(&progress, offset, config)),
+            is_idle: self.last_write.is_some_and(|offset| is_idle(&self.log, &progress, offset, config)),
             is_commit_awaited: progress.is_commit_awaited,
             has_open_grant: self.log.has_open_grant(),
             link: link_of(&self.replication),
@@ -198,13 +198,17 @@ impl DataWatch {
 }
 
 /// On the primary: whether no read waits for a round, and no change up to `last_write` for the members.
-fn is_idle(progress: &LogProgress, last_write: u64, config: &Config) -> bool {
+fn is_idle(log: &Log, progress: &LogProgress, last_write: u64, config: &Config) -> bool {
     let Some(start) = progress.led else { return true };
-    let awaits_syncs =
-        config.group_durability.waits_for_members() && progress.committed.is_some() && progress.is_commit_awaited;
+    // Nobody needs the commit of the epoch's first record for itself, but replies of the last epoch may still wait for it.
+    let is_awaited = || match progress.committed {
+        Some(_) => progress.is_commit_awaited,
+        None => log.is_record_awaited_of_members(),
+    };
+    let awaits_members = config.group_durability.waits_for_members() && is_awaited();
     last_write <= progress.replicated.map_or(start.offset, |end| end.offset)
         && !progress.has_open_round
-        && !awaits_syncs
+        && !awaits_members
 }
 
 fn link_of(replication: &Replication) -> Option<LinkReport> {

@@ -95,6 +95,17 @@ fn a_pair_goes_on_with_either_node_and_says_so() {
 }
 
 #[test]
+fn a_lone_write_is_answered_although_the_members_fail_one_after_the_other() {
+    let mut nodes = ["a", "b", "c", "d", "e"].map(|name| GroupNode::start(name, OPTIONS));
+    form_cluster(&nodes, 3);
+    nodes[1].server.kill();
+    // The next epoch then still has c, and never commits.
+    std::thread::sleep(Duration::from_millis(500));
+    nodes[2].signal("STOP");
+    assert_eq!(received(&mut sent(&nodes[0], "SET k 1\r\n"), Duration::from_secs(30)), "+OK\r\n");
+}
+
+#[test]
 fn a_copy_serves_alone_after_a_kill() {
     let [mut a, mut b, _c, _d, _e] = cluster();
     b.signal("STOP");

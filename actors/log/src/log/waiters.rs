@@ -148,6 +148,14 @@ impl Log {
         }
     }
 
+    /// Whether a connection or a task waits for the members to have a record.
+    pub fn is_record_awaited_of_members(&self) -> bool {
+        let is_waiting = |waiter: &PositionWaiter| {
+            matches!(waiter.promise, Promise::Replicated | Promise::Quorum) && !self.has_kept(waiter)
+        };
+        self.waiting.iter().any(|core| core.waiters.lock().iter().any(is_waiting))
+    }
+
     fn has_kept(&self, waiter: &PositionWaiter) -> bool {
         waiter.position <= self.kept(waiter.promise)
     }
