@@ -41,6 +41,10 @@ struct TestNode {
     is_arbiter: bool,
     /// Its log does not settle, so it promises nothing.
     is_stalled: bool,
+    /// A new duty waits so long for its save.
+    duty_delay_ms: u64,
+    /// Those duties, each with the end of its wait.
+    delayed: VecDeque<(u64, Assignment)>,
     /// Its machine has restarted since it last ran.
     has_rebooted: bool,
     versions: VersionRange,
@@ -149,6 +153,9 @@ impl TestGroup {
 
     fn tick(&mut self) {
         for node in 0..self.nodes.len() {
+            while let Some((_, duty)) = self.nodes[node].delayed.pop_front_if(|(due_ms, _)| *due_ms <= self.now_ms) {
+                self.assign(node, duty);
+            }
             self.queue.push_back((node, GroupEvent::Ticked));
             while let Some((node, event)) = self.queue.pop_front() {
                 self.deliver(node, event);
@@ -229,6 +236,10 @@ impl TestGroup {
                     self.transmit(index, address.port.into(), frame)
                 }
                 GroupAction::Disconnect(reason) => _ = self.complaints.insert(reason.to_owned()),
+                GroupAction::Assign(assignment) if self.nodes[index].duty_delay_ms > 0 => {
+                    let node = &mut self.nodes[index];
+                    node.delayed.push_back((self.now_ms + node.duty_delay_ms, assignment));
+                }
                 GroupAction::Assign(assignment) => self.assign(index, assignment),
                 GroupAction::Answer { outcome, .. } => self.answers.push(outcome),
                 GroupAction::SetUsers(_) | GroupAction::Route(_) | GroupAction::Inform(_) | GroupAction::Warn(_) => {}

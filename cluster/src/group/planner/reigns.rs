@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 const CAUGHT_UP_BYTES: u64 = 4 << 20;
 
 /// An election that can only repeat the last one stays open for so many timeouts. It ends at once if a link returns.
-const BACKOFF_TIMEOUTS: u64 = 30;
+pub(super) const BACKOFF_TIMEOUTS: u64 = 30;
 
 pub(super) struct ReignPlanner<'a> {
     pub planner: &'a Planner<'a>,
@@ -313,12 +313,14 @@ impl ReignPlanner<'_> {
             self.beacon(*node).zip(committed).is_some_and(|(beacon, committed)| {
                 beacon.link.is_some_and(|link| link.is_up && link.stalled_ms < self.planner.rules.timeout_ms)
                     && !beacon.condition.has_lost_writes
+                    && !self.must_wait_to_return(beacon)
                     && beacon.synced.epoch == committed.epoch
                     && committed.offset.saturating_sub(beacon.synced.offset) <= CAUGHT_UP_BYTES
             })
         };
         // In a larger group with a quorum, silent links replace the primary. A long command or write on the primary silences them too.
         let is_busy = self.beacon(primary).is_some_and(|own| is_replicated(own) && own.condition.is_applying);
+        let is_excused = is_busy || self.is_slow_to_begin(primary);
         let blames_member = data_nodes.len() == 2 || self.is_patient();
         let silent_ms = |link: LinkReport| if blames_member { link.silent_ms } else { 0 };
         let (silent, patience_ms) = self.patience_with_members(primary);
@@ -330,7 +332,7 @@ impl ReignPlanner<'_> {
         };
         let has_stalled = |node: &NodeId, ms: u64| {
             let link = self.beacon(*node).and_then(|beacon| beacon.link);
-            link.is_some_and(|link| !is_busy && link.stalled_ms.max(silent_ms(link)) > ms)
+            link.is_some_and(|link| !is_excused && link.stalled_ms.max(silent_ms(link)) > ms)
         };
         // Members that stall together go together. Otherwise the next epoch would wait as long again, and without a lease.
         let drops_one = self.has_replicated_rules() && current.iter().any(|node| has_stalled(node, patience_ms));

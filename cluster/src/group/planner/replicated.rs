@@ -1,6 +1,6 @@
 //! What `group-durability replicated` adds to an election: members that may have lost what they had not synced, and leases.
 
-use super::reigns::ReignPlanner;
+use super::reigns::{BACKOFF_TIMEOUTS, ReignPlanner};
 use crate::group::map::Reign;
 use crate::group::message::Beacon;
 use crate::group::names::{LogEnd, Members, NodeId};
@@ -28,6 +28,22 @@ impl ReignPlanner<'_> {
     pub(super) fn has_willing_member(&self, reign: &Reign) -> bool {
         let others = reign.members.iter().filter(|node| **node != reign.primary);
         others.filter_map(|node| self.beacon(*node)).any(|beacon| !beacon.refuses_failover)
+    }
+
+    /// Whether the primary's slow disk still keeps it from its new epoch. If that cost the members their places, they would catch up, and
+    /// their return would begin the same wait again.
+    pub(super) fn is_slow_to_begin(&self, primary: NodeId) -> bool {
+        let is_behind = |beacon: &Beacon| beacon.condition.has_slow_saves && beacon.synced.epoch < self.group.epoch();
+        self.group.election.is_none()
+            && self.epoch_age_ms < self.planner.rules.slow_save_ms()
+            && self.beacon(primary).is_some_and(|beacon| is_replicated(beacon) && is_behind(beacon))
+    }
+
+    /// A node with a slow disk may miss the start of the epoch that admits it, and writes wait for it meanwhile. So it is tried seldom.
+    pub(super) fn must_wait_to_return(&self, beacon: &Beacon) -> bool {
+        is_replicated(beacon)
+            && beacon.condition.has_slow_saves
+            && self.epoch_age_ms < BACKOFF_TIMEOUTS * self.planner.rules.timeout_ms
     }
 
     pub(super) fn unsure_epoch(&self, node: NodeId) -> Option<u64> {

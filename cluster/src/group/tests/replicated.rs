@@ -152,6 +152,38 @@ fn members_that_stall_together_are_dropped_together() {
     assert_eq!((cluster.view(0).members, cluster.leads(0)), (1, true));
 }
 
+/// A pair whose replica returns while one node takes five seconds for each save.
+fn pair_with_slow_disk(slow: usize) -> TestGroup {
+    let mut cluster = three_pairs();
+    cluster.kill(1);
+    cluster.until("the primary goes on alone", |it| it.view(0).members == 1 && it.commits(0));
+    (cluster.nodes[slow].duty_delay_ms, cluster.nodes[slow].data.save_ms) = (5000, 5000);
+    cluster.start(1);
+    cluster
+}
+
+#[test]
+fn a_member_stays_although_its_primary_is_slow_to_begin_the_epoch() {
+    let mut cluster = pair_with_slow_disk(0);
+    cluster.run(20_000);
+    let epoch = cluster.view(0).epoch;
+    cluster.run(20_000);
+    assert_eq!((cluster.view(0).epoch, cluster.view(0).members, cluster.commits(0)), (epoch, 2, true));
+}
+
+#[test]
+fn a_replica_that_is_too_slow_to_begin_an_epoch_seldom_holds_up_writes() {
+    let mut cluster = pair_with_slow_disk(1);
+    let has_stalled = |_: &u64| {
+        cluster.run(TICK_MS);
+        !cluster.commits(0)
+    };
+    let stalled_ms = (0..60_000 / TICK_MS).filter(has_stalled).count() as u64 * TICK_MS;
+    assert!((1..=4000).contains(&stalled_ms), "{stalled_ms} ms");
+    (cluster.nodes[1].duty_delay_ms, cluster.nodes[1].data.save_ms) = (TICK_MS, 0);
+    cluster.until_whole();
+}
+
 #[test]
 fn the_last_disk_with_room_takes_over_from_a_full_or_dead_primary() {
     for is_primary_dead in [false, true] {
