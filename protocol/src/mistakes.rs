@@ -111,6 +111,8 @@ mistakes! {
     EarlySuccessor => "early-successor",
     /// Members keep a lease no longer than the primary uses it, as if all clocks ran alike.
     NoDriftMargin => "no-drift-margin",
+    /// The clock for leases stands still while its machine is suspended.
+    SuspendedClock => "suspended-clock",
     /// With `replicated`, the primary of a pair goes on with one copy before the voters have agreed.
     UnagreedSingleCopy => "unagreed-single-copy",
     /// With `replicated`, a member that does not answer is never dropped.

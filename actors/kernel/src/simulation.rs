@@ -90,6 +90,7 @@ impl Machine {
         let handle = Handle::current();
         handle.kill(self.id);
         handle.restart(self.id);
+        time::set_paused(self.id, false);
     }
 
     /// The machine's wall clock, in milliseconds of Unix time.
@@ -122,11 +123,13 @@ impl Machine {
 
     /// Stops its tasks where they are.
     pub fn pause(&self) {
+        time::set_paused(self.id, true);
         Handle::current().pause(self.id);
     }
 
     /// Resumes a paused machine.
     pub fn resume(&self) {
+        time::set_paused(self.id, false);
         Handle::current().resume(self.id);
     }
 

@@ -165,6 +165,7 @@ mod source {
 
     use madsim::task::NodeId;
     use madsim::time::TimeHandle;
+    use simurgh_protocol::planted;
 
     /// How a machine's wall clock differs from the true time.
     #[derive(Clone, Copy)]
@@ -183,7 +184,22 @@ mod source {
         }
     }
 
+    /// How long a machine has been paused.
+    #[derive(Clone, Copy, Default)]
+    struct Pauses {
+        ended_ns: u64,
+        /// When the present one began.
+        since_ns: Option<u64>,
+    }
+
+    impl Pauses {
+        fn total_ns(self) -> u64 {
+            self.ended_ns + self.since_ns.map_or(0, |since_ns| monotonic_ns() - since_ns)
+        }
+    }
+
     thread_local! {
+        static PAUSES: RefCell<BTreeMap<NodeId, Pauses>> = const { RefCell::new(BTreeMap::new()) };
         static CLOCKS: RefCell<BTreeMap<NodeId, Clock>> = const { RefCell::new(BTreeMap::new()) };
         /// The nanoseconds that each machine's clock for leases gains in a microsecond.
         static LEASE_GAINS: RefCell<BTreeMap<NodeId, i64>> = const { RefCell::new(BTreeMap::new()) };
@@ -199,7 +215,18 @@ mod source {
 
     pub fn lease_ns_of(machine: NodeId) -> u64 {
         let gain = LEASE_GAINS.with_borrow(|gains| gains.get(&machine).copied().unwrap_or(0));
-        monotonic_ns() / 1000 * (1000 + gain).cast_unsigned()
+        let now_ns = monotonic_ns();
+        planted!(SuspendedClock, let now_ns = now_ns - pauses_of(machine).total_ns());
+        now_ns / 1000 * (1000 + gain).cast_unsigned()
+    }
+
+    fn pauses_of(machine: NodeId) -> Pauses {
+        PAUSES.with_borrow(|pauses| pauses.get(&machine).copied().unwrap_or_default())
+    }
+
+    pub fn set_paused(machine: NodeId, is_paused: bool) {
+        let now = Pauses { ended_ns: pauses_of(machine).total_ns(), since_ns: is_paused.then(monotonic_ns) };
+        PAUSES.with_borrow_mut(|pauses| pauses.insert(machine, now));
     }
 
     pub fn set_lease_gain(machine: NodeId, per_thousand: i64) {
@@ -254,7 +281,7 @@ mod source {
 }
 
 #[cfg(madsim)]
-pub(crate) use source::{lease_ns_of, set_lease_gain, step_clock, wall_us_of};
+pub(crate) use source::{lease_ns_of, set_lease_gain, set_paused, step_clock, wall_us_of};
 
 #[cfg(all(test, not(madsim)))]
 mod tests {

@@ -64,6 +64,7 @@ fn needs_of(mistake: Mistake) -> &'static str {
         | Mistake::TrustedReboot
         | Mistake::EndlessLease
         | Mistake::EarlySuccessor
+        | Mistake::SuspendedClock
         | Mistake::NoDriftMargin => "group added:replicated",
         Mistake::UnagreedSingleCopy => "cluster added:replicated",
         Mistake::EndlessPatience => "cluster lasting=broken-links added:replicated",
