@@ -19,6 +19,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::facts::HistoryOffered;
 use simurgh_store::news::Topic;
+use simurgh_store::persistence::DataHealth;
 use simurgh_store::persistence::snapshotter::{
     SnapshotError, SnapshotShare, SnapshotTarget, SyncSnapshot, SyncTransfer, keyless_snapshot, sync_file_name,
 };
@@ -42,9 +43,9 @@ impl<'a> ReplicaLink<'a> {
         let _small_pages = SmallPages::begin();
         Box::pin(self.refuse_if_unreadable()).await?;
         // A group may need the last writes of a node whose disk is full.
-        let status = self.node.store().log().status();
-        let is_diskless = (self.node.configuration().current().config.replication.is_diskless
-            || (status.is_in_group && status.refuses))
+        let lacks_disk =
+            self.node.store().log().status().is_in_group && DataHealth::of(self.node.store()).does_log_fail();
+        let is_diskless = (self.node.configuration().current().config.replication.is_diskless || lacks_disk)
             && !RoleState::of(self.node).syncs_by_file();
         if self.profile.filter != SnapshotFilter::Everything {
             self.send_keyless().await
