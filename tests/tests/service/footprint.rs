@@ -70,8 +70,10 @@ fn small_databases_take_little_memory_in_many_shards() {
     }
     let grown = used(&mut client).saturating_sub(empty);
     assert!(grown < 30 << 20, "75,000 short keys take {grown} bytes");
-    assert_has(&ask(&mut client, "INFO keysizes"), "db15_distrib_strings_sizes:16=1000");
-    assert_has(&ask(&mut client, "INFO keyspace"), "db15:keys=1000,");
+    // Outside a transaction, INFO does not wait long for a shard whose thread has lost its processor.
+    let [_, _, info] = ["MULTI", "INFO keysizes keyspace", "EXEC"].map(|request| ask(&mut client, request));
+    assert_has(&info, "db15_distrib_strings_sizes:16=1000");
+    assert_has(&info, "db15:keys=1000,");
 }
 
 #[test]

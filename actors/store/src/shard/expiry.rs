@@ -89,7 +89,9 @@ pub(super) fn remove_due(cx: &ShardContext, shards: &mut dyn Shards, index: usiz
     let left_ms = expiries.iter().flatten().map(|(at, _)| at.saturating_sub(time::wall_ms())).min();
     if let Some(left_ms @ ..=HORIZON_MS) = left_ms {
         cx.idleness.note_work();
-        cx.memory.background_frees.fetch_add(u64::from(left_ms <= 0), Relaxed);
+        if left_ms <= 0 {
+            cx.memory.background_frees.fetch_add(1, Relaxed);
+        }
     } else if !cx.indexes.is_fed() {
         cx.memory.publish(shard);
         return false;

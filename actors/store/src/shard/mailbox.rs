@@ -139,10 +139,12 @@ impl ShardMailbox {
         mut left: ShardSet,
         mut message: ShardMessage<'_, '_>,
     ) -> ShardSet {
-        let began_ns = time::monotonic_ns();
+        // Asking many idle shards may take long, and the busy ones are not to blame for that.
+        let mut began_ns = None;
         loop {
             left = left.iter().filter(|index| self.try_ask(*index, &mut message).is_none()).collect();
-            let time_left = patience.saturating_sub(Duration::from_nanos(time::monotonic_ns() - began_ns));
+            let now_ns = time::monotonic_ns();
+            let time_left = patience.saturating_sub(Duration::from_nanos(now_ns - *began_ns.get_or_insert(now_ns)));
             let Some(first) = left.iter().next().filter(|_| !time_left.is_zero()) else { return left };
             let quick = left - self.locks.held_for_long();
             let wanted = if quick.is_empty() { ShardSet::one(first) } else { quick };
