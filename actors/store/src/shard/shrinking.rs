@@ -8,7 +8,7 @@ use super::{Progress, ShardMailbox, ShardMessage};
 use simurgh_kernel::{blocking, core, time};
 use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_storage::Shard;
-use simurgh_storage::shrinking::{ShrinkCursor, ShrinkWork};
+use simurgh_storage::shrinking::{ShrinkCursor, ShrinkWork, Visit};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -111,20 +111,21 @@ impl ShrinkTimer {
         let now_ns = time::monotonic_ns();
         let is_cooling = library.has_begun() && now_ns - self.cooled_ns >= COOLING_NS;
         let has_changed = changes.wrapping_sub(self.walked_changes) >= self.walks.keys.load(Relaxed).max(CHANGES_MIN);
-        let is_whole = now_ns >= self.walks.pause_end_ns.load(Relaxed)
-            && (library.take_wish_for_walk() || (is_cooling && has_changed && library.has_busy_kinds()));
+        let for_changes = || (is_cooling && has_changed && library.has_busy_kinds()).then_some(Visit::ForBusyKinds);
+        let is_paused = now_ns < self.walks.pause_end_ns.load(Relaxed);
+        let visit = if is_paused { None } else { library.take_wish_for_walk().or_else(for_changes) };
         if is_cooling {
             self.cooled_ns = now_ns;
             library.tidy();
         }
         let cools = is_cooling && library.has_tables();
-        if is_whole {
+        if visit.is_some() {
             self.walked_changes = changes;
             library.begin_walk();
         }
-        if is_whole || cools {
+        if visit.is_some() || cools {
             self.walks.is_running.store(true, Relaxed);
-            core::spawn(walk(shards.clone(), ShrinkWork { cools, visits_all: is_whole }, self.walks.clone()));
+            core::spawn(walk(shards.clone(), ShrinkWork { cools, visit }, self.walks.clone()));
         }
     }
 }
@@ -161,7 +162,7 @@ async fn walk(shards: Arc<ShardMailbox>, work: ShrinkWork, walks: Arc<Walks>) {
             owed_ns = rest(owed_ns).await;
         }
     }
-    if work.visits_all {
+    if work.visit.is_some() {
         let now_ns = time::monotonic_ns();
         walks.pause_end_ns.store(now_ns + (now_ns - began_ns) * PAUSE_FACTOR, Relaxed);
         walks.keys.store(walk.keys, Relaxed);

@@ -5,6 +5,7 @@ use super::kind::{Kind, Offer, is_counted, prefix_of};
 use super::lesson::{Learned, Lesson};
 use super::lock;
 use super::recent_uses::RecentUses;
+use super::walk::Visit;
 use simurgh_protocol::config::Shrinking;
 use simurgh_values::primitives::key_hash::KeyHasher;
 use simurgh_values::shrinking::{Saving, Shape, Table};
@@ -190,9 +191,10 @@ impl Library {
         self.wants_walk.store(true, Relaxed);
     }
 
-    /// Whether a walk over all keys was asked for since the last call.
-    pub fn take_wish_for_walk(&self) -> bool {
-        self.wants_walk.swap(false, Relaxed) | (self.kind_wants_walk.swap(false, Acquire) && self.has_busy_kinds())
+    /// Why a walk over all keys was asked for since the last call, if it was.
+    pub fn take_wish_for_walk(&self) -> Option<Visit> {
+        let is_for_kinds = self.kind_wants_walk.swap(false, Acquire) && self.has_busy_kinds();
+        self.wants_walk.swap(false, Relaxed).then_some(Visit::ToCount).or(is_for_kinds.then_some(Visit::ForBusyKinds))
     }
 
     /// A walk over all keys begins, which counts the plain ones anew.

@@ -28,7 +28,7 @@ pub use lesson::{Learned, Lesson};
 pub use library::{Library, LibraryFigures, Loading};
 pub(crate) use part::Shrinker;
 pub(crate) use walk::LoadWalk;
-pub use walk::{ShrinkCursor, ShrinkWork};
+pub use walk::{ShrinkCursor, ShrinkWork, Visit};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

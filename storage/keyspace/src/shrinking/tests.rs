@@ -1,6 +1,6 @@
 //! What is learned and when, which keys shrink, and when a table ends.
 
-use super::{Library, ShrinkCursor, ShrinkWork};
+use super::{Library, ShrinkCursor, ShrinkWork, Visit};
 use crate::shard::{Layout, Shard};
 use simurgh_protocol::config::Shrinking;
 use simurgh_values::collection::Collection;
@@ -71,7 +71,7 @@ impl Keyspace {
 
     fn walk(&mut self, cools: bool, visits_all: bool) {
         self.library().begin_walk();
-        let mut cursor = ShrinkCursor::new(ShrinkWork { cools, visits_all });
+        let mut cursor = ShrinkCursor::new(ShrinkWork { cools, visit: visits_all.then_some(Visit::ToCount) });
         while self.shard.shrink(&mut cursor) {}
         self.shard.audit().unwrap();
     }
@@ -109,10 +109,10 @@ fn new_keys_shrink_at_once_and_a_walk_converts_the_earlier_ones() {
     let early = keyspace.plain_keys(0, "order");
     keyspace.fill(0, "order", ENOUGH..ENOUGH + 1000, order);
     assert_eq!((keyspace.lessons, keyspace.plain_keys(0, "order")), (1, early));
-    assert!(keyspace.library().take_wish_for_walk());
+    assert!(keyspace.library().take_wish_for_walk().is_some());
     keyspace.walk(false, true);
     assert_eq!(keyspace.plain_keys(0, "order"), 0);
-    assert!(!keyspace.library().take_wish_for_walk(), "it rests");
+    assert_eq!(keyspace.library().take_wish_for_walk(), None, "it rests");
     assert!(keyspace.library().figures().saved_bytes > (ENOUGH + 1000) * 130);
     assert_eq!(keyspace.read("order:5", 0), order(5));
 }
@@ -333,7 +333,18 @@ fn a_table_that_fails_at_once_calls_for_no_walk() {
     keyspace.library().take_wish_for_walk();
     keyspace.fill(0, "item", 0..ENOUGH, order);
     keyspace.fill(0, "item", ENOUGH..ENOUGH + 2000, noise);
-    assert_eq!((keyspace.lessons, keyspace.library().take_wish_for_walk()), (1, false));
+    assert_eq!((keyspace.lessons, keyspace.library().take_wish_for_walk()), (1, None));
+}
+
+#[test]
+fn a_walk_for_a_table_ends_when_the_table_fails() {
+    let mut keyspace = Keyspace::new();
+    keyspace.library().take_wish_for_walk();
+    keyspace.fill(0, "item", 0..ENOUGH, order);
+    let mut cursor = ShrinkCursor::new(ShrinkWork { cools: false, visit: keyspace.library().take_wish_for_walk() });
+    assert!((0..10).all(|_| keyspace.shard.shrink(&mut cursor)));
+    keyspace.fill(0, "item", ENOUGH..ENOUGH + 2000, noise);
+    assert!(!(0..3).all(|_| keyspace.shard.shrink(&mut cursor)));
 }
 
 #[test]

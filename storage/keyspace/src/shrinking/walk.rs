@@ -19,8 +19,17 @@ const STRAGGLERS_MAX: usize = 4096;
 pub struct ShrinkWork {
     /// It shrinks the warm keys that had no use since the last such walk.
     pub cools: bool,
-    /// It looks at all other keys.
-    pub visits_all: bool,
+    /// Why it looks at all other keys, if it does.
+    pub visit: Option<Visit>,
+}
+
+/// The reason to look at all keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Visit {
+    /// A kind has a table or takes a sample. If that ends during the walk, the remaining keys are left out.
+    ForBusyKinds,
+    /// Plain keys may never have been counted.
+    ToCount,
 }
 
 /// Where the walk of a shard goes on. Keys may come and go between two steps.
@@ -62,6 +71,10 @@ fn is_straggler(entry: StoredRef<'_>) -> bool {
 }
 
 impl Database {
+    fn is_visited(&self, visit: Visit) -> bool {
+        self.shrinks() && (visit == Visit::ToCount || self.shrinker.library().is_some_and(Library::has_busy_kinds))
+    }
+
     /// Takes one step of a scan. Returns false behind the last slot.
     fn shrink_some(&mut self, cursor: &mut ShrinkCursor, hasher: &KeyHasher) -> bool {
         let Some(slot) = self.entries.next_occupied(cursor.slot) else { return false };
@@ -112,7 +125,7 @@ impl Shard {
         if tables_made == self.load_walk.tables_made || self.bytes() < self.load_walk.bytes / 4 * 5 {
             return;
         }
-        let mut cursor = ShrinkCursor::new(ShrinkWork { cools: false, visits_all: true });
+        let mut cursor = ShrinkCursor::new(ShrinkWork { cools: false, visit: Some(Visit::ToCount) });
         while self.shrink(&mut cursor) {}
         self.load_walk = LoadWalk { tables_made, bytes: self.bytes() };
     }
@@ -132,7 +145,9 @@ impl Shard {
             let next = database.shrink_nodes(&self.hasher.key(key), cursor.inside, STEP_NODES, false);
             cursor.inside = next.unwrap_or(0);
             cursor.collections.pop_if(|_| next.is_none());
-        } else if !(cursor.work.visits_all && database.shrinks() && database.shrink_some(cursor, &self.hasher)) {
+        } else if !(cursor.work.visit.is_some_and(|visit| database.is_visited(visit))
+            && database.shrink_some(cursor, &self.hasher))
+        {
             *cursor = ShrinkCursor::at(cursor.work, number + 1);
         }
         true
