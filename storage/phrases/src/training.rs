@@ -12,12 +12,12 @@ use crate::sample::{Piece, Sample};
 use std::cmp::Reverse;
 
 /// So many repeats are tried in one round. More would share the uses among them, until none seems to pay.
-const CANDIDATES_MAX: usize = 2048;
+const CANDIDATES_MAX: usize = 3072;
 const _: () = assert!(CANDIDATES_MAX + FIRST_RANK as usize <= RANKS);
 /// A later round looks at what the phrases so far have left.
 const ROUNDS: usize = 2;
 /// What a use of a phrase must save beside its code: the symbol before that, and enough for the time of its search and its copy.
-const SYMBOL_BITS: usize = 20;
+const SYMBOL_BITS: usize = 12;
 
 /// A phrase where the sample uses it.
 #[derive(Clone, Copy)]
