@@ -40,7 +40,9 @@ class Pace:
 class Scheduler:
     """Prefers earlier stages to later ones. An input that is not among the stages is taken to exist."""
 
-    def __init__(self, stages: list[Stage], logs: Path, seconds_max: float = math.inf, pace: Pace | None = None) -> None:
+    def __init__(
+        self, stages: list[Stage], logs: Path, seconds_max: float = math.inf, pace: Pace | None = None
+    ) -> None:
         # The stages for which there was no time.
         self.left_out: set[str] = set()
         self._names = {stage.name for stage in stages}

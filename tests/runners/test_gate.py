@@ -161,7 +161,12 @@ def test_after_the_budget_only_the_core_starts(capsys: pytest.CaptureFixture[str
 
 @pytest.mark.parametrize("build, names", [("sleep 2", {"tests", "core"}), ("true", {"tests", "core", "long", "other"})])
 def test_a_slow_machine_runs_only_the_kept_stages(build: str, names: set[str]) -> None:
-    stages = [stub("tests", build), stub("long", "sleep 3"), stub("core", "true", "tests"), stub("other", "true", "long")]
+    stages = [
+        stub("tests", build),
+        stub("long", "sleep 3"),
+        stub("core", "true", "tests"),
+        stub("other", "true", "long"),
+    ]
     scheduler = Scheduler(stages, Path("logs"), pace=Pace("tests", 1.5, frozenset({"tests", "core"})))
     results = scheduler.run()
     assert {it.name for it in results} == names
