@@ -88,7 +88,8 @@ def test_the_summary_names_each_failure_and_counts_second_attempts(capsys: pytes
 def test_a_failure_comes_with_the_message_of_its_panic() -> None:
     lines = "test a ... FAILED\\nthread 'a' (7) panicked at a.rs:1:2:\\n9 bytes\\nnote: more\\n0 passed, 1 failed"
     (result,) = run(counting(f'printf "{lines}\\n"'))
-    assert result.failures()[:3] == ["test a ... FAILED", "thread 'a' (7) panicked at a.rs:1:2:", "9 bytes"]
+    panic = ["thread 'a' (7) panicked at a.rs:1:2:", "9 bytes", "note: more", "0 passed, 1 failed"]
+    assert result.failures() == ["test a ... FAILED", *panic]
 
 
 def test_a_slow_test_is_named_only_if_it_has_not_ended() -> None:
