@@ -89,19 +89,19 @@ impl<'a> Parse<'a> {
         pieces
     }
 
-    /// The sorted texts that save most. `texts` are those of the dictionary.
+    /// The texts that save more than they take, in their order. `texts` are those of the dictionary.
     fn best<'t>(&self, texts: &[&'t [u8]]) -> Vec<&'t [u8]> {
         let mut counts = vec![0_usize; texts.len()];
         for used in &self.uses {
             counts[usize::from(used.number)] += 1;
         }
-        let gain_of = |(text, count): (&&'t [u8], usize)| {
+        let if_saving = |(text, count): (&&'t [u8], usize)| {
             let code_bits = self.uses.len().checked_div(count)?.ilog2() as usize + SYMBOL_BITS;
             let saved_bits = count * estimated_bits(text).checked_sub(code_bits)?;
             // It takes room in the codebook, and some of its uses in the sample were chance.
-            Some((saved_bits.checked_sub(3 * estimated_bits(text))?, *text))
+            (saved_bits >= 3 * estimated_bits(text)).then_some(*text)
         };
-        strongest(texts.iter().zip(counts).filter_map(gain_of).collect(), CANDIDATES_MAX)
+        texts.iter().zip(counts).filter_map(if_saving).collect()
     }
 
     /// For each phrase, what mostly follows it.
