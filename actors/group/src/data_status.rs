@@ -200,7 +200,7 @@ impl DataWatch {
 /// On the primary: whether no read waits for a round, and no change up to `last_write` for the members.
 fn is_idle(log: &Log, progress: &LogProgress, last_write: u64, config: &Config) -> bool {
     let Some(start) = progress.led else { return true };
-    // Nobody needs the commit of the epoch's first record for itself, but replies of the last epoch may still wait for it.
+    // `is_commit_awaited` always holds until the epoch's first commit. Only a reply that waits for the members counts then.
     let is_awaited = || match progress.committed {
         Some(_) => progress.is_commit_awaited,
         None => log.is_record_awaited_of_members(),
